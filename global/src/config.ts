@@ -5,7 +5,7 @@
  */
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { z } from "zod";
-import * as features from "./features.js";
+import * as features from "./features.ts";
 
 /** There is no `schema` setting: a router's tables are fixed, because regions publish into them. */
 export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).extend({

@@ -7,12 +7,12 @@ import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
 import type { MemoryIndex } from "@patina/router";
 import type { Hono } from "hono";
-import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { IndexLoader } from "./index/index-loader.js";
-import type { RouterStateFiles } from "./index/memory-index-files.js";
-import { watchRegionlessClients } from "./placement/regionless-clients.js";
-import type { RouterDriver } from "./placement/router-driver.js";
-import { regionRequests } from "./regions/region-requests.js";
+import type { PublisherAuth } from "./index/publisher-auth.ts";
+import type { IndexLoader } from "./index/index-loader.ts";
+import type { RouterStateFiles } from "./index/memory-index-files.ts";
+import { watchRegionlessClients } from "./placement/regionless-clients.ts";
+import type { RouterDriver } from "./placement/router-driver.ts";
+import { regionRequests } from "./regions/region-requests.ts";
 
 interface Parts {
   readonly daemon: Daemon;

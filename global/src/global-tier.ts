@@ -14,20 +14,20 @@ import { MemoryIndex, type RouterMap } from "@patina/router";
 import { CleanupStack, systemNow } from "@patina/system";
 import { addViewMetrics, RouterMetrics } from "@patina/telemetry";
 import { Watches } from "@patina/view-io";
-import type { GlobalConfig } from "./config.js";
-import { IndexRows } from "./index/index-rows.js";
-import { PublisherAuth } from "./index/publisher-auth.js";
-import { IndexLoader } from "./index/index-loader.js";
-import { RouterStateFiles } from "./index/memory-index-files.js";
-import { recordOwnName } from "./own-name.js";
-import { RouterDriver } from "./placement/router-driver.js";
-import { watchRegions } from "./region-watch.js";
-import { introduceToExistingRegions } from "./regions/introductions.js";
-import { RepairRequests } from "./regions/repair-requests.js";
-import { buildApi } from "./router-api.js";
-import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.js";
+import type { GlobalConfig } from "./config.ts";
+import { IndexRows } from "./index/index-rows.ts";
+import { PublisherAuth } from "./index/publisher-auth.ts";
+import { IndexLoader } from "./index/index-loader.ts";
+import { RouterStateFiles } from "./index/memory-index-files.ts";
+import { recordOwnName } from "./own-name.ts";
+import { RouterDriver } from "./placement/router-driver.ts";
+import { watchRegions } from "./region-watch.ts";
+import { introduceToExistingRegions } from "./regions/introductions.ts";
+import { RepairRequests } from "./regions/repair-requests.ts";
+import { buildApi } from "./router-api.ts";
+import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.ts";
 
-import * as features from "./features.js";
+import * as features from "./features.ts";
 
 export class GlobalTier {
   readonly #closing = new CleanupStack();

@@ -6,4 +6,4 @@
  * The program starts in `main.ts`. This file exports only the configuration schema, which is all that the commands
  * need.
  */
-export { globalConfigSchema } from "./config.js";
+export { globalConfigSchema } from "./config.ts";

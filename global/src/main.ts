@@ -5,10 +5,10 @@
  */
 import { checkedByFeatures, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { INDEX_TABLES } from "@patina/router";
-import { globalConfigSchema } from "./config.js";
-import * as features from "./features.js";
-import { GlobalTier } from "./global-tier.js";
-import { SCHEMA_FILES } from "./tier.js";
+import { globalConfigSchema } from "./config.ts";
+import * as features from "./features.ts";
+import { GlobalTier } from "./global-tier.ts";
+import { SCHEMA_FILES } from "./tier.ts";
 
 await runProgram({
   argv: process.argv.slice(2),

@@ -11,10 +11,10 @@ import { gradesOf, type RegionState } from "@patina/placement";
 import type { MemoryIndex } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
-import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { RouterDriver } from "./placement/router-driver.js";
-import { introduceRouters } from "./regions/introductions.js";
-import { logReachabilityChanges, recordRegionOutages } from "./regions/outages.js";
+import type { PublisherAuth } from "./index/publisher-auth.ts";
+import type { RouterDriver } from "./placement/router-driver.ts";
+import { introduceRouters } from "./regions/introductions.ts";
+import { logReachabilityChanges, recordRegionOutages } from "./regions/outages.ts";
 
 interface RegionWatchOptions {
   /** Holds each region's last heartbeat. */

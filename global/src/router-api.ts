@@ -7,17 +7,17 @@ import { API } from "@patina/contract";
 import { addLocalAppsRoutes } from "@patina/daemon";
 import { LINK_PATH, linkSocket, streamWatch, type Watches, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
-import { featureContext } from "./feature-context.js";
-import { addAuditRoutes } from "./index/audit-routes.js";
-import { addIndexRoutes, publicationCheck } from "./index/index-routes.js";
-import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
-import { addMapRoutes } from "./index/map-routes.js";
-import { addQueryRoutes } from "./query/query-routes.js";
-import { addRetireRoute } from "./index/retire-route.js";
-import { addRouterRoutes } from "./placement/router-routes.js";
-import { IndexRows } from "./index/index-rows.js";
-import type { RouterDriver } from "./placement/router-driver.js";
-import { type Components, isSwitchedOff, type Lookups } from "./router-components.js";
+import { featureContext } from "./feature-context.ts";
+import { addAuditRoutes } from "./index/audit-routes.ts";
+import { addIndexRoutes, publicationCheck } from "./index/index-routes.ts";
+import { addRevokedHostsRoute } from "./index/revoked-hosts-route.ts";
+import { addMapRoutes } from "./index/map-routes.ts";
+import { addQueryRoutes } from "./query/query-routes.ts";
+import { addRetireRoute } from "./index/retire-route.ts";
+import { addRouterRoutes } from "./placement/router-routes.ts";
+import { IndexRows } from "./index/index-rows.ts";
+import type { RouterDriver } from "./placement/router-driver.ts";
+import { type Components, isSwitchedOff, type Lookups } from "./router-components.ts";
 
 /** Returns the arguments for `daemon.serve`: a context that contains the HTTP routes, and the server's options. */
 export function buildApi(components: Components, { routerDriver, watches }: Lookups) {

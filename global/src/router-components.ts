@@ -7,11 +7,11 @@ import type { Feature } from "@patina/placement";
 import type { MemoryIndex } from "@patina/router";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Watches } from "@patina/view-io";
-import type { PublisherAuth } from "./index/publisher-auth.js";
-import type { IndexLoader } from "./index/index-loader.js";
-import type { RouterStateFiles } from "./index/memory-index-files.js";
-import type { RouterDriver } from "./placement/router-driver.js";
-import type { RepairRequests } from "./regions/repair-requests.js";
+import type { PublisherAuth } from "./index/publisher-auth.ts";
+import type { IndexLoader } from "./index/index-loader.ts";
+import type { RouterStateFiles } from "./index/memory-index-files.ts";
+import type { RouterDriver } from "./placement/router-driver.ts";
+import type { RepairRequests } from "./regions/repair-requests.ts";
 
 export interface IndexComponents {
   /** The valid rows of the index: each app's regions (`fib`), and each region's last heartbeat (`regions`). */

@@ -10,7 +10,7 @@ import { delimiter, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { BASE_PROGRAMS, programsNeededIn } from "./tidy/programs.js";
+import { BASE_PROGRAMS, programsNeededIn } from "./tidy/programs.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A command that hangs because of a missing program fails after this time. */

@@ -3,9 +3,9 @@
  */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { chanceComesFromEntropy, timeComesFromTheClock } from "./tidy/ambient.js";
-import { filesChangeDurably, needlessExceptions } from "./tidy/durable.js";
-import { twoWayFolders } from "./tidy/folders.js";
+import { chanceComesFromEntropy, timeComesFromTheClock } from "./tidy/ambient.ts";
+import { filesChangeDurably, needlessExceptions } from "./tidy/durable.ts";
+import { twoWayFolders } from "./tidy/folders.ts";
 import {
   importsPointDown,
   onlyListsNameFeatures,
@@ -13,21 +13,21 @@ import {
   pureImportsPure,
   sqliteIsLoadedInOnePlace,
   storesOpenInOneFile,
-} from "./tidy/imports.js";
+} from "./tidy/imports.ts";
 import {
   filesOpenWithAComment,
   namesSaySomething,
   onlyTablesSkipFormatting,
   testFunctionsAreShort,
   testsAreNotDisabledIndirectly,
-} from "./tidy/shape.js";
-import { livenessHasOneRule } from "./tidy/liveness.js";
-import { localesAreLoadedOnUse } from "./tidy/locales.js";
-import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.js";
-import { missingReferences } from "./tidy/references.js";
-import { replicaHasOneState } from "./tidy/replica.js";
-import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
-import { waitsArePatient } from "./tidy/waits.js";
+} from "./tidy/shape.ts";
+import { livenessHasOneRule } from "./tidy/liveness.ts";
+import { localesAreLoadedOnUse } from "./tidy/locales.ts";
+import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.ts";
+import { missingReferences } from "./tidy/references.ts";
+import { replicaHasOneState } from "./tidy/replica.ts";
+import { parse, readSources, type Rule, type Source } from "./tidy/source.ts";
+import { waitsArePatient } from "./tidy/waits.ts";
 
 interface Held {
   readonly sentence: string;

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { hasTrait, runsIn, testFilesIn, tierOf, TIERS } from "@patina/proofs";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
-import { sandboxPool } from "./sandbox-pool.js";
+import { sandboxPool } from "./sandbox-pool.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const cacheDir = "node_modules/.cache/vitest";

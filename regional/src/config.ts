@@ -6,7 +6,7 @@
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { defaultSummaryConfig } from "@patina/publisher";
 import { z } from "zod";
-import * as features from "./features.js";
+import * as features from "./features.ts";
 
 export const regionalConfigSchema = agentConfigSchema.extend({
   location: z

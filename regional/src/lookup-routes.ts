@@ -9,15 +9,15 @@ import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import type { Context, Hono } from "hono";
-import type { AppReader } from "./machines/app-reader.js";
-import { machinesOf } from "./machines/machines.js";
-import { staleMsOf } from "./machines/staleness.js";
-import { directPlacement } from "./placement/direct-placement.js";
-import { PlacementFinder } from "./placement/placement.js";
-import { parseToken, type WriteWaiter } from "./placement/read-your-writes.js";
-import type { WorkerView } from "./placement/worker-view.js";
-import type { Routers } from "./routers/routers.js";
-import type { WorkerTracking } from "./workers/worker-tracking.js";
+import type { AppReader } from "./machines/app-reader.ts";
+import { machinesOf } from "./machines/machines.ts";
+import { staleMsOf } from "./machines/staleness.ts";
+import { directPlacement } from "./placement/direct-placement.ts";
+import { PlacementFinder } from "./placement/placement.ts";
+import { parseToken, type WriteWaiter } from "./placement/read-your-writes.ts";
+import type { WorkerView } from "./placement/worker-view.ts";
+import type { Routers } from "./routers/routers.ts";
+import type { WorkerTracking } from "./workers/worker-tracking.ts";
 
 const WAIT_DEFAULT_MS = 1000;
 

@@ -7,16 +7,16 @@ import { API } from "@patina/contract";
 import { addLocalAppsRoutes } from "@patina/daemon";
 import { addEndpointsRoute, LINK_PATH, linkSocket, watchSocket } from "@patina/view-io";
 import { Hono } from "hono";
-import { appCount, appList } from "./machines/app-list.js";
-import type { PublisherDriver } from "./publisher/publisher-driver.js";
-import { addMoveRoutes } from "./moves/moves.js";
-import { addWorkerRoutes } from "./workers/routes.js";
-import { addInstancesRoute, addPlacementRoute, type LookupParts } from "./lookup-routes.js";
-import { explainApp } from "./publisher/explain.js";
-import { addPublisherRoutes } from "./publisher/publisher-routes.js";
-import { addCatalogRoute, addWatchRoute, newRegionStreams } from "./stream-routes.js";
-import { addWorkerReportRoute } from "./workers/worker-report.js";
-import { isListedWithoutContact, workerState } from "./workers/state-responses.js";
+import { appCount, appList } from "./machines/app-list.ts";
+import type { PublisherDriver } from "./publisher/publisher-driver.ts";
+import { addMoveRoutes } from "./moves/moves.ts";
+import { addWorkerRoutes } from "./workers/routes.ts";
+import { addInstancesRoute, addPlacementRoute, type LookupParts } from "./lookup-routes.ts";
+import { explainApp } from "./publisher/explain.ts";
+import { addPublisherRoutes } from "./publisher/publisher-routes.ts";
+import { addCatalogRoute, addWatchRoute, newRegionStreams } from "./stream-routes.ts";
+import { addWorkerReportRoute } from "./workers/worker-report.ts";
+import { isListedWithoutContact, workerState } from "./workers/state-responses.ts";
 
 export interface RegionalParts extends LookupParts {
   /** The publisher, which tells the routers which apps this region has. */

@@ -5,8 +5,8 @@ import { API, NDJSON } from "@patina/contract";
 import { streamWatch } from "@patina/view-io";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
-import { limitOf, type LookupParts } from "./lookup-routes.js";
-import { AppStreams } from "./machines/app-streams.js";
+import { limitOf, type LookupParts } from "./lookup-routes.ts";
+import { AppStreams } from "./machines/app-streams.ts";
 
 /** Creates the source of this region's changes, which both routes share. */
 export function newRegionStreams({ daemon, workerView, endpointRules: rules }: LookupParts): AppStreams {

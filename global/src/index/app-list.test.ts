@@ -5,7 +5,7 @@ import { Fib, type Route } from "@patina/placement";
 import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { addAppList, firstAfter } from "./app-list.js";
+import { addAppList, firstAfter } from "./app-list.ts";
 
 test("a page has the first names after the given one, in whatever order they came", async () => {
   const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 60 });

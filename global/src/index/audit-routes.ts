@@ -12,10 +12,10 @@ import { API, type GivenAnswer } from "@patina/contract";
 import type { MemoryIndex, StoredPlacement } from "@patina/router";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
-import { INDEX } from "../tier.js";
-import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.js";
-import type { IndexRows, WithdrawnRow } from "./index-rows.js";
-import type { IndexLoader } from "./index-loader.js";
+import { INDEX } from "../tier.ts";
+import { parseCursor, parsePartCount, parseWantedParts } from "./audit-params.ts";
+import type { IndexRows, WithdrawnRow } from "./index-rows.ts";
+import type { IndexLoader } from "./index-loader.ts";
 
 export interface AuditParts {
   /** The index as it is stored in the database. */

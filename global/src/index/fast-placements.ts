@@ -11,7 +11,7 @@
 import type { SqlValue } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { StoredPlacement } from "@patina/router";
-import type { RegionNames } from "./region-names.js";
+import type { RegionNames } from "./region-names.ts";
 
 const SEPARATOR = "\x1f";
 const FIELDS_PER_ROW = 6;

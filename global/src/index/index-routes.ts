@@ -20,9 +20,9 @@ import {
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
-import { IndexRows } from "./index-rows.js";
-import { validateRows } from "./published-rows.js";
-import type { PublisherAuth } from "./publisher-auth.js";
+import { IndexRows } from "./index-rows.ts";
+import { validateRows } from "./published-rows.ts";
+import type { PublisherAuth } from "./publisher-auth.ts";
 
 export interface IndexParts {
   readonly daemon: Daemon;

@@ -9,8 +9,8 @@ import { must, type SqlValue } from "@patina/base";
 import { decodeKey, encodeKey, type ReplicatedDatabase } from "@patina/database";
 import type { PageEnd, PlacementsPage, MemoryIndexRows, StoredPlacement, StoredRegion } from "@patina/router";
 import { Slices } from "@patina/system";
-import { readPlacementsFast } from "./fast-placements.js";
-import { RegionNames } from "./region-names.js";
+import { readPlacementsFast } from "./fast-placements.ts";
+import { RegionNames } from "./region-names.ts";
 
 /**
  * Selects a page of one region's tombstones. A key is the encoded pair `[app, region]`, so the keys of one region all

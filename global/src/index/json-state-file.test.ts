@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { JsonStateFile } from "./json-state-file.js";
+import { JsonStateFile } from "./json-state-file.ts";
 
 test("an invalid file fails at every read", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-file-"));

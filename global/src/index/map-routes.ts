@@ -7,8 +7,8 @@ import { admittedRequestOf, bodyOf, type EventsPort, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { MemoryIndex } from "@patina/router";
 import type { Hono } from "hono";
-import type { IndexLoader } from "./index-loader.js";
-import type { RouterStateFiles } from "./memory-index-files.js";
+import type { IndexLoader } from "./index-loader.ts";
+import type { RouterStateFiles } from "./memory-index-files.ts";
 
 export interface MapParts {
   /** The map and its quarantine. */

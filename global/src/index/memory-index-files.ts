@@ -12,10 +12,10 @@ import { API } from "@patina/contract";
 import { NOTHING_OFF, type Switches } from "@patina/placement";
 import type { Quarantine } from "@patina/router";
 import type { Logger } from "@patina/telemetry";
-import { DirectoryWatch } from "./directory-watch.js";
-import { Journal } from "./journal.js";
-import { JsonStateFile } from "./json-state-file.js";
-import { SavedQuarantine } from "./saved-quarantine.js";
+import { DirectoryWatch } from "./directory-watch.ts";
+import { Journal } from "./journal.ts";
+import { JsonStateFile } from "./json-state-file.ts";
+import { SavedQuarantine } from "./saved-quarantine.ts";
 
 const SWITCHES_FILE = "switches.json";
 

@@ -12,11 +12,11 @@ import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { createLogger } from "@patina/telemetry";
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { INDEX } from "../tier.js";
-import { addAuditRoutes } from "./audit-routes.js";
-import { IndexRows } from "./index-rows.js";
-import { IndexLoader } from "./index-loader.js";
-import { RouterStateFiles } from "./memory-index-files.js";
+import { INDEX } from "../tier.ts";
+import { addAuditRoutes } from "./audit-routes.ts";
+import { IndexRows } from "./index-rows.ts";
+import { IndexLoader } from "./index-loader.ts";
+import { RouterStateFiles } from "./memory-index-files.ts";
 import * as fc from "fast-check";
 
 const schemaSql = ["010-placements", "020-regions"]

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { Issuer } from "@patina/security/testing";
 import type { Logger } from "@patina/telemetry";
-import { PublisherAuth } from "./publisher-auth.js";
+import { PublisherAuth } from "./publisher-auth.ts";
 
 const authority = await new Issuer(1_800_000_000_000).authority("iad");
 let dir: string;

@@ -9,7 +9,7 @@ import { systemNow } from "@patina/system";
 import { type Authorities, type ReadAuthorities, readAuthorities, verifyRequest } from "@patina/security";
 import type { Logger } from "@patina/telemetry";
 import type { Context } from "hono";
-import { DirectoryWatch } from "./directory-watch.js";
+import { DirectoryWatch } from "./directory-watch.ts";
 
 /**
  * The directory watch misses changes behind a symbolic link, so the CA files are also reloaded this long after a

@@ -9,8 +9,8 @@ import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow, Slices } from "@patina/system";
 import type { Hono } from "hono";
-import { IndexRows } from "./index-rows.js";
-import { type IndexParts, writeRows } from "./index-routes.js";
+import { IndexRows } from "./index-rows.ts";
+import { type IndexParts, writeRows } from "./index-routes.ts";
 
 export function addRetireRoute(app: Hono, { daemon, memoryIndex, publisherAuth }: Omit<IndexParts, "metrics">): void {
   serve(app, API.retireRegion, async (c) => {

@@ -12,7 +12,7 @@ import { Quarantine, type QuarantinedRow, suspectsIn } from "@patina/router";
 import { BackgroundFile } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
-import { JsonStateFile, stateFileText } from "./json-state-file.js";
+import { JsonStateFile, stateFileText } from "./json-state-file.ts";
 
 /** The value of a row which says that an app runs in a region. */
 const appRowValue = z.object({

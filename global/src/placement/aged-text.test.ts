@@ -1,7 +1,7 @@
 /** The template of a cached response finds the ages in every placement that a router builds from its cache. */
 import { defaultRouterConfig, Fib, mergeRegions, planResolve, type RegionAnswer } from "@patina/placement";
 import { expect, test } from "vitest";
-import { PlacementJsonTemplate } from "./aged-text.js";
+import { PlacementJsonTemplate } from "./aged-text.ts";
 
 const NOW = { wallMs: 1000, monotonicMs: 1000 };
 

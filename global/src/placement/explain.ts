@@ -15,9 +15,9 @@ import type { Daemon } from "@patina/daemon";
 import { gradeOf } from "@patina/placement";
 import type { MemoryIndex } from "@patina/router";
 import { systemNow } from "@patina/system";
-import { quarantinedRowJson } from "../index/map-routes.js";
-import { regionRequests } from "../regions/region-requests.js";
-import type { RouterDriver } from "./router-driver.js";
+import { quarantinedRowJson } from "../index/map-routes.ts";
+import { regionRequests } from "../regions/region-requests.ts";
+import type { RouterDriver } from "./router-driver.ts";
 
 /** A safety limit on the number of regions that are asked. Real fleets have fewer. */
 const REGIONS_MAX = 256;

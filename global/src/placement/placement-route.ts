@@ -17,8 +17,8 @@ import type { AgentMetrics } from "@patina/telemetry";
 import { parseResolveOptions, PLACEMENT_STATUS } from "@patina/view-io";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
-import { PlacementJsonTemplate } from "./aged-text.js";
-import type { RouterDriver } from "./router-driver.js";
+import { PlacementJsonTemplate } from "./aged-text.ts";
+import type { RouterDriver } from "./router-driver.ts";
 
 /** The size of the cache. The least recently used responses are evicted first. */
 const PREPARED_BYTES_MAX = 64 << 20;

@@ -14,7 +14,7 @@ import { RollCall } from "@patina/endpoints";
 import { gradeOf, Publishers } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import type { ExplainParts } from "./explain.js";
+import type { ExplainParts } from "./explain.ts";
 
 export interface RegionListParts extends ExplainParts {
   /** The regions whose CAs this router trusts. */

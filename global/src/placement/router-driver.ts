@@ -7,7 +7,7 @@ import { type Resolved, type Router, type RouterMap, startRouter } from "@patina
 import type { RouterMetrics } from "@patina/telemetry";
 import { defaultLinkConfig, defaultViewConfig } from "@patina/view";
 import { connectToRegions, systemClock } from "@patina/view-io";
-import type { WrongRow } from "../regions/repair-requests.js";
+import type { WrongRow } from "../regions/repair-requests.ts";
 
 export interface RouterDriverOptions {
   readonly config: RouterConfig;

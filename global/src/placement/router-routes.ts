@@ -8,11 +8,11 @@ import { API } from "@patina/contract";
 import { addEndpointsRoute } from "@patina/view-io";
 import type { Placement } from "@patina/placement";
 import type { Hono } from "hono";
-import { explainApp } from "./explain.js";
-import { addPlacementRoute } from "./placement-route.js";
-import { addRegionListRoute, type RegionListParts } from "./region-list-route.js";
-import type { IndexLoader } from "../index/index-loader.js";
-import { addAppList } from "../index/app-list.js";
+import { explainApp } from "./explain.ts";
+import { addPlacementRoute } from "./placement-route.ts";
+import { addRegionListRoute, type RegionListParts } from "./region-list-route.ts";
+import type { IndexLoader } from "../index/index-loader.ts";
+import { addAppList } from "../index/app-list.ts";
 
 export interface RouterParts extends RegionListParts {
   /** Knows whether the router has finished loading its index into memory. */

@@ -6,7 +6,7 @@ import { problemResponse } from "@patina/api";
 import { SmallFleet } from "@patina/router/testing";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { addQueryRoutes } from "./query-routes.js";
+import { addQueryRoutes } from "./query-routes.ts";
 
 /** The limit of the routes. */
 const QUERIES_MAX = 64;

@@ -14,7 +14,7 @@ import type { MemoryIndex, Router } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
-import { fanOutQuery, type Target } from "./scatter.js";
+import { fanOutQuery, type Target } from "./scatter.ts";
 
 export interface QueryParts {
   /** The router's in-memory index, which lists the regions. */

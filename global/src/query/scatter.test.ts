@@ -2,7 +2,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { fanOutQuery } from "./scatter.js";
+import { fanOutQuery } from "./scatter.ts";
 
 const servers: Server[] = [];
 afterEach(() => {

@@ -6,7 +6,7 @@
 import { AppError, asAppError } from "@patina/base";
 import { deadlineSignal, PatinaClient } from "@patina/api";
 import { requestAny } from "@patina/view-io";
-import { type QueryEvent, type QueryEvents, RowMerger, throwIfError } from "./row-merger.js";
+import { type QueryEvent, type QueryEvents, RowMerger, throwIfError } from "./row-merger.ts";
 
 export interface Target {
   readonly region: string;

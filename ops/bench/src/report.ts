@@ -1,5 +1,5 @@
 /** The result of a run: figures with their comparisons and goals, as a table or as lines of JSON. */
-import { median, medianRatio } from "./rounds.js";
+import { median, medianRatio } from "./rounds.ts";
 
 /** The limit for the value itself, or for its ratio to the compared value. */
 export type Goal =

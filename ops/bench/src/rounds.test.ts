@@ -1,7 +1,7 @@
 /** Tests the statistics with small numbers, and the order of the turns by recording them. */
 import { Rng } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { interleave, median, medianRatio, percentile } from "./rounds.js";
+import { interleave, median, medianRatio, percentile } from "./rounds.ts";
 
 describe("statistics", () => {
   test("the median is the middle value or the mean of the two middle ones, and the input stays unchanged", () => {

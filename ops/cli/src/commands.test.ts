@@ -1,8 +1,8 @@
 /** Which commands a command line loads. Only a loaded command has flags, arguments or subcommands. */
 import { expect, test } from "vitest";
-import { decidingWord } from "./commands.js";
-import { programFor } from "./program.js";
-import { wordsIn } from "./testing/idle-program.js";
+import { decidingWord } from "./commands.ts";
+import { programFor } from "./program.ts";
+import { wordsIn } from "./testing/idle-program.ts";
 
 const whole = await programFor(undefined);
 

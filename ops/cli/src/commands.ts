@@ -16,11 +16,11 @@ interface Entry {
   readonly load: LoadCommand;
 }
 
-const sql: LoadCommand = async () => (await import("./commands/sql/sql.js")).addSql;
-const handoff: LoadCommand = async () => (await import("./commands/handoff.js")).addHandoff;
-const region: LoadCommand = async () => (await import("./commands/region/region.js")).addRegion;
-const apps: LoadCommand = async () => (await import("./commands/apps/apps.js")).addApps;
-const config: LoadCommand = async () => (await import("./commands/config.js")).addConfig;
+const sql: LoadCommand = async () => (await import("./commands/sql/sql.ts")).addSql;
+const handoff: LoadCommand = async () => (await import("./commands/handoff.ts")).addHandoff;
+const region: LoadCommand = async () => (await import("./commands/region/region.ts")).addRegion;
+const apps: LoadCommand = async () => (await import("./commands/apps/apps.ts")).addApps;
+const config: LoadCommand = async () => (await import("./commands/config.ts")).addConfig;
 
 /** The program answers these itself, whatever follows them. */
 const PROGRAM_FLAGS = ["--version", "-V", "--help", "-h"];
@@ -32,19 +32,19 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     tour: {
       usage: "[options]",
       description: "run a demonstration that starts a fleet, resolves an app, destroys a region and restores it",
-      load: async () => (await import("./commands/tour.js")).addTour,
+      load: async () => (await import("./commands/tour.ts")).addTour,
     },
     dev: {
       usage: "[options]",
       description: "run a fleet of three regions and a global tier on this host",
-      load: async () => (await import("./commands/dev.js")).addDev,
+      load: async () => (await import("./commands/dev.ts")).addDev,
     },
   },
   "See what runs where:": {
     status: {
       usage: "[options]",
       description: "show the state of the whole fleet, and what needs attention",
-      load: async () => (await import("./commands/status/status.js")).addStatus,
+      load: async () => (await import("./commands/status/status.ts")).addStatus,
     },
     apps: {
       description: "list and resolve apps, and find out why an app gets no traffic",
@@ -55,22 +55,22 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     timeline: {
       usage: "[options]",
       description: "show recent operations, outages and app changes in one list",
-      load: async () => (await import("./commands/timeline.js")).addTimeline,
+      load: async () => (await import("./commands/timeline.ts")).addTimeline,
     },
     events: {
       usage: "[options]",
       description: "show the audit log of who did what, when and why, newest first",
-      load: async () => (await import("./commands/events.js")).addEvents,
+      load: async () => (await import("./commands/events.ts")).addEvents,
     },
     ui: {
       usage: "[options]",
       description: "serve the dashboard on this host, using your credentials",
-      load: async () => (await import("./commands/ui.js")).addUi,
+      load: async () => (await import("./commands/ui.ts")).addUi,
     },
     context: {
       usage: "[options] [name] [url]",
       description: "list, add or select the fleets that your commands work on",
-      load: async () => (await import("./commands/context.js")).addContext,
+      load: async () => (await import("./commands/context.ts")).addContext,
     },
   },
   "Read and write rows:": {
@@ -87,25 +87,25 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     register: {
       usage: "[options]",
       description: "register and health-check this worker's containers and services, or register Kubernetes pods",
-      load: async () => (await import("./commands/register.js")).addRegister,
+      load: async () => (await import("./commands/register.ts")).addRegister,
     },
     import: {
       usage: "[options] [table] [file]",
       description: "import a CSV, NDJSON or JSON file into a table",
-      load: async () => (await import("./commands/import/import.js")).addImport,
+      load: async () => (await import("./commands/import/import.ts")).addImport,
     },
     consul: {
       description: "check a migration from Consul",
-      load: async () => (await import("./commands/consul.js")).addConsul,
+      load: async () => (await import("./commands/consul.ts")).addConsul,
     },
     schema: {
       description: "show and change the tables of a cluster",
-      load: async () => (await import("./commands/schema/schema.js")).addSchema,
+      load: async () => (await import("./commands/schema/schema.ts")).addSchema,
     },
     move: {
       usage: "[options] [machine]",
       description: "move a machine's row to another worker, in the same region or another one",
-      load: async () => (await import("./commands/move.js")).addMove,
+      load: async () => (await import("./commands/move.ts")).addMove,
     },
     handoff: {
       usage: "[options] [table] [key...]",
@@ -117,12 +117,12 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   "Install on your hosts:": {
     fleet: {
       description: "set up and upgrade a fleet, and manage its CAs and join bundles",
-      load: async () => (await import("./commands/fleet/fleet.js")).addFleet,
+      load: async () => (await import("./commands/fleet/fleet.ts")).addFleet,
     },
     join: {
       usage: "[options] <source...>",
       description: "join this host to a fleet with a join bundle or a join token, and start its agent",
-      load: async () => (await import("./commands/join.js")).addJoin,
+      load: async () => (await import("./commands/join.ts")).addJoin,
     },
     config: {
       description: "check an agent's configuration",
@@ -132,22 +132,22 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     agent: {
       usage: "[options]",
       description: "run a worker's or a router's agent in the foreground",
-      load: async () => (await import("./commands/agent.js")).addAgent,
+      load: async () => (await import("./commands/agent.ts")).addAgent,
     },
   },
   "Operate and restore regions:": {
     workers: {
       description: "list, drain, resume and remove workers",
-      load: async () => (await import("./commands/workers/workers.js")).addWorkers,
+      load: async () => (await import("./commands/workers/workers.ts")).addWorkers,
     },
     members: {
       usage: "[options]",
       description: "list the members of a cluster and their states",
-      load: async () => (await import("./commands/members.js")).addMembers,
+      load: async () => (await import("./commands/members.ts")).addMembers,
     },
     checkpoint: {
       description: "create, verify and prune checkpoints (backups)",
-      load: async () => (await import("./commands/checkpoint/checkpoint.js")).addCheckpoint,
+      load: async () => (await import("./commands/checkpoint/checkpoint.ts")).addCheckpoint,
     },
     region: {
       description: "undo a bad write; add, drain, restore, roll back, split or retire a region",
@@ -158,20 +158,20 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   "Control access:": {
     token: {
       description: "create, list and extend tokens for the HTTP API",
-      load: async () => (await import("./commands/token.js")).addToken,
+      load: async () => (await import("./commands/token.ts")).addToken,
     },
     callers: {
       usage: "[options]",
       description: "list the clients that would be rejected if api.access were set to enforce",
-      load: async () => (await import("./commands/token.js")).addCallers,
+      load: async () => (await import("./commands/token.ts")).addCallers,
     },
     revoke: {
       description: "permanently revoke a token or a client certificate",
-      load: async () => (await import("./commands/revoke.js")).addRevoke,
+      load: async () => (await import("./commands/revoke.ts")).addRevoke,
     },
     tls: {
       description: "create and inspect certificates and keys by hand",
-      load: async () => (await import("./commands/tls.js")).addTls,
+      load: async () => (await import("./commands/tls.ts")).addTls,
     },
   },
   "Find and repair faults:": {
@@ -179,32 +179,32 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       usage: "[options]",
       description:
         "check that replicas agree, that the routers reach the regions and index their apps, and that no machine move is unfinished",
-      load: async () => (await import("./commands/verify.js")).addVerify,
+      load: async () => (await import("./commands/verify.ts")).addVerify,
     },
     quarantine: {
       description: "list, retry or discard replicated changes that agents could not apply",
-      load: async () => (await import("./commands/quarantine.js")).addQuarantine,
+      load: async () => (await import("./commands/quarantine.ts")).addQuarantine,
     },
     salvage: {
       description: "recover rows that agents saved before a rollback or restore removed them",
-      load: async () => (await import("./commands/salvage.js")).addSalvage,
+      load: async () => (await import("./commands/salvage.ts")).addSalvage,
     },
     switch: {
       usage: "[options] [state] [kind] [name]",
       description: "switch a router feature or data source off or on; without arguments, show what is off",
-      load: async () => (await import("./commands/switch.js")).addSwitch,
+      load: async () => (await import("./commands/switch.ts")).addSwitch,
     },
   },
   [LAST_GROUP]: {
     support: {
       usage: "[options]",
       description: "collect the state of all agents in a file for a bug report, without rows or secrets",
-      load: async () => (await import("./commands/support.js")).addSupport,
+      load: async () => (await import("./commands/support.ts")).addSupport,
     },
     completion: {
       usage: "<shell>",
       description: "print a tab-completion script for your shell",
-      load: async () => (await import("./commands/completion.js")).addCompletion,
+      load: async () => (await import("./commands/completion.ts")).addCompletion,
     },
   },
 };

@@ -2,9 +2,9 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { clusterOf } from "./options/options.js";
-import { parsed, wordsIn } from "./testing/idle-program.js";
-import { commandsInSource, commandsInText } from "./testing/printed-commands.js";
+import { clusterOf } from "./options/options.ts";
+import { parsed, wordsIn } from "./testing/idle-program.ts";
+import { commandsInSource, commandsInText } from "./testing/printed-commands.ts";
 
 const ROOT = new URL("../../../", import.meta.url);
 const PARTS = ["", "use/", "operate/", "integrate/"].map((part) => `ops/guide/${part}`);

@@ -5,12 +5,12 @@
 import { asAppError, ERRORS, EXIT } from "@patina/base";
 import { raiseConnectAttemptTimeout } from "@patina/system";
 import { CommanderError } from "commander";
-import { pc } from "./colours.js";
-import { decidingWord } from "./commands.js";
-import { expandShorthands } from "./help/guesses.js";
-import { note } from "./output.js";
-import { programFor } from "./program.js";
-import { withCommentsAsSql } from "./sql-comments.js";
+import { pc } from "./colours.ts";
+import { decidingWord } from "./commands.ts";
+import { expandShorthands } from "./help/guesses.ts";
+import { note } from "./output.ts";
+import { programFor } from "./program.ts";
+import { withCommentsAsSql } from "./sql-comments.ts";
 
 raiseConnectAttemptTimeout();
 // Keep SQL that begins with a `--` comment from being parsed as an option, and turn a bare `apps` into `apps list`.

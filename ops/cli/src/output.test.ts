@@ -1,7 +1,7 @@
 /** Tables for terminals. */
 import { expect, test } from "vitest";
-import { pc, withoutColours } from "./colours.js";
-import { renderTable } from "./output.js";
+import { pc, withoutColours } from "./colours.ts";
+import { renderTable } from "./output.ts";
 
 const linesOf = (rows: unknown[][]): string[] =>
   withoutColours(renderTable(["a", "b"], rows))

@@ -6,7 +6,7 @@
 import { printable, printableJson, printableLines } from "@patina/base";
 import { type Priority, withPriority } from "@patina/system";
 import { eastAsianWidth } from "get-east-asian-width";
-import { pc, withColours, withoutColours } from "./colours.js";
+import { pc, withColours, withoutColours } from "./colours.ts";
 
 export type OutputFormat = "table" | "json";
 

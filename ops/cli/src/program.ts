@@ -5,12 +5,12 @@
  */
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
-import { addCommands } from "./commands.js";
-import { commandsIn } from "./help/command-tree.js";
-import { examplesText } from "./help/examples.js";
-import { withGuess } from "./help/guesses.js";
-import { refuseTwoRegions } from "./options/region-option.js";
-import { note } from "./output.js";
+import { addCommands } from "./commands.ts";
+import { commandsIn } from "./help/command-tree.ts";
+import { examplesText } from "./help/examples.ts";
+import { withGuess } from "./help/guesses.ts";
+import { refuseTwoRegions } from "./options/region-option.ts";
+import { note } from "./output.ts";
 
 const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
   version: string;

@@ -1,7 +1,7 @@
 /** Scripts for earlier releases keep working. The lists have each command of 0.1.0, 0.3.0 and 0.6.0, with its arguments and flags. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { parsed, wordsIn } from "./testing/idle-program.js";
+import { parsed, wordsIn } from "./testing/idle-program.ts";
 
 const RELEASED = ["released-commands.txt", "released-commands-0.3.0.txt", "released-commands-0.6.0.txt"]
   .map((name) => readFileSync(new URL(`../src/testing/${name}`, import.meta.url), "utf8"))

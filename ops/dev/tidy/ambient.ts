@@ -3,7 +3,7 @@
  * libraries take both as arguments, so a run can be replayed from a seed.
  */
 import ts from "typescript";
-import { findInTree, type Rule, type Source } from "./source.js";
+import { findInTree, type Rule, type Source } from "./source.ts";
 
 const CLOCK = "packages/system/src/clock.ts";
 const ENTROPY = "packages/system/src/entropy.ts";

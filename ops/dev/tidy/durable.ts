@@ -3,7 +3,7 @@
  * names the functions of `node:fs` that its files may import, and says why a power cut does no harm there.
  */
 import ts from "typescript";
-import { findInTree, type Rule, type Source } from "./source.js";
+import { findInTree, type Rule, type Source } from "./source.ts";
 
 const FILE_SYSTEM = /^(node:)?fs(\/promises)?$/;
 /** Without the ending `Sync`. `open` is among them because a flag makes it create a file. */

@@ -1,6 +1,6 @@
 /** Two folders that import each other can be neither read nor changed alone. */
 import { dirname, join } from "node:path/posix";
-import { importsOf, type Source } from "./source.js";
+import { importsOf, type Source } from "./source.ts";
 
 /**
  * Returns each pair of folders that import each other, with an example. Files directly in `src/` may import any folder, and so

@@ -4,7 +4,7 @@
  */
 import { dirname, join } from "node:path/posix";
 import ts from "typescript";
-import { type Finding, findInTree, type Import, importsOf, type Rule, type Source } from "./source.js";
+import { type Finding, findInTree, type Import, importsOf, type Rule, type Source } from "./source.ts";
 
 /** From the lowest layer up. */
 const LAYERS: readonly (readonly string[])[] = [

@@ -1,6 +1,6 @@
 /** Product code asks `isUpFor` whether a member is up, so that no caller invents a meaning of its own. */
 import ts from "typescript";
-import { findInTree, type Rule } from "./source.js";
+import { findInTree, type Rule } from "./source.ts";
 
 const PRODUCT = /^(packages|regional|global|ops\/cli)\//;
 /** These files follow the transitions between states, or only display a state. */

@@ -1,6 +1,6 @@
 /** The first use of a locale takes about 30 ms, which every program would pay for a module that uses one on import. */
 import ts from "typescript";
-import { findInTree, type Rule } from "./source.js";
+import { findInTree, type Rule } from "./source.ts";
 
 export const localesAreLoadedOnUse: Rule = (source) => {
   if (source.isTest) return [];

@@ -3,7 +3,7 @@
  * program must be skipped without it. CI has all programs and would not notice.
  */
 import ts from "typescript";
-import { findInTree, type Rule } from "./source.js";
+import { findInTree, type Rule } from "./source.ts";
 
 /** Programs of Debian's base system. `ops/dev/bare-machine.slow.test.ts` has a PATH with only these and Node. */
 export const BASE_PROGRAMS = ["bash", "env", "mount", "nice", "nsenter", "sh", "test", "umount", "unshare"] as const;

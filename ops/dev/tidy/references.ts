@@ -1,7 +1,7 @@
 /** The compiler builds packages side by side, so a missing reference makes a first build fail by chance. */
 import { readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { importsOf, type Source } from "./source.js";
+import { importsOf, type Source } from "./source.ts";
 
 /** Returns each import of a package that the importing package's tsconfig.json does not name. */
 export function missingReferences(root: string, sources: readonly Source[]): string[] {

@@ -1,6 +1,6 @@
 /** Product code asks `replica.may` whether it can trust its data, so that no caller invents a formula of its own. */
 import ts from "typescript";
-import { findInTree, type Rule } from "./source.js";
+import { findInTree, type Rule } from "./source.ts";
 
 const PRODUCT = /^(packages|regional|global)\//;
 /** These measure the signals, or turn them into the state. */

@@ -1,6 +1,6 @@
 /** The rules for the form of a file that oxlint cannot express. The others are in `ops/dev/oxlint.json`. */
 import ts from "typescript";
-import { findInTree, lineOf, type Rule, textWithoutLiterals } from "./source.js";
+import { findInTree, lineOf, type Rule, textWithoutLiterals } from "./source.ts";
 
 const FUNCTION_LINES_MAX = 70;
 /** Comments on lines of their own. They do not count, so that nobody shortens them to meet the limit. */

@@ -1,6 +1,6 @@
 /** A test that waits for a condition gives a busy computer enough time. A promised delay is asserted by a call of its own. */
 import ts from "typescript";
-import { findInTree, type Rule } from "./source.js";
+import { findInTree, type Rule } from "./source.ts";
 
 /** As in `until` of the test kit, and for `expect.poll` in vitest.config.ts. */
 const PATIENCE_MS = 20_000;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CHECKOUT } from "@patina/testkit";
 import { parse } from "yaml";
 import { z } from "zod";
-import { code, linkTo, page } from "./markdown.js";
+import { code, linkTo, page } from "./markdown.ts";
 
 const RULES_FILE = "infra/observability/alerts.yaml";
 const HEADINGS = { page: "Alerts that page you", ticket: "Alerts that open a ticket" };

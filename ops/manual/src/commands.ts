@@ -1,7 +1,7 @@
 /** The page of commands, from the program that parses them. */
 import { programFor } from "@patina/cli";
 import type { Command } from "commander";
-import { code, page, table } from "./markdown.js";
+import { code, page, table } from "./markdown.ts";
 
 type Row = readonly [term: string, meaning: string];
 

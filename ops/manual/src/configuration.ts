@@ -4,7 +4,7 @@ import type { Tier } from "@patina/contract";
 import { globalConfigSchema } from "@patina/global";
 import { regionalConfigSchema } from "@patina/regional";
 import { z } from "zod";
-import { agentsOf, code, page, table } from "./markdown.js";
+import { agentsOf, code, page, table } from "./markdown.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 

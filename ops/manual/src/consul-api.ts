@@ -1,6 +1,6 @@
 /** The page that says what Patina does with each part of Consul's discovery API. */
 import { BOUNDARY, type Entries, type Entry } from "@patina/consul-protocol";
-import { code, page, table } from "./markdown.js";
+import { code, page, table } from "./markdown.ts";
 
 const SECTIONS: Readonly<Record<keyof typeof BOUNDARY, readonly [title: string, introduction: string]>> = {
   serviceDefinition: [

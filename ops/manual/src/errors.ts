@@ -1,6 +1,6 @@
 /** The page of error codes and exit statuses. */
 import { ERRORS, EXIT } from "@patina/base";
-import { code, linkTo, page, table } from "./markdown.js";
+import { code, linkTo, page, table } from "./markdown.ts";
 
 const STATUSES: Readonly<Record<keyof typeof EXIT, string>> = {
   ok: "The command succeeded.",

@@ -2,7 +2,7 @@
 import type { Result, Results } from "@patina/proofs";
 import { manualText } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { summaryOf, withSummary } from "./evidence.js";
+import { summaryOf, withSummary } from "./evidence.ts";
 
 const PASSED = { outcome: "passed", commit: "old", at: "2027-01-01T10:00:00.000Z", seconds: 1 } as const;
 

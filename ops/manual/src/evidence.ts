@@ -10,7 +10,7 @@ import {
   testFilesIn,
 } from "@patina/proofs";
 import { CHECKOUT } from "@patina/testkit";
-import { code, table } from "./markdown.js";
+import { code, table } from "./markdown.ts";
 
 const START = "<!-- `npm run reference` writes the rest of this section. -->";
 const END = "<!-- The generated text ends here. -->";

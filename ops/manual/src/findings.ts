@@ -1,7 +1,7 @@
 /** The page of findings, from the catalogue that `patina status` uses. */
 import { ALERTED_SEVERITIES, type FindingName, KINDS } from "@patina/health";
-import { IN_NO_METRIC, MEANINGS } from "./finding-meanings.js";
-import { code, linkTo, page, table } from "./markdown.js";
+import { IN_NO_METRIC, MEANINGS } from "./finding-meanings.ts";
+import { code, linkTo, page, table } from "./markdown.ts";
 
 export function findingsPage(): string {
   const sections = Object.entries(MEANINGS).flatMap(([heading, meanings]) => {

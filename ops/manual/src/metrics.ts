@@ -1,6 +1,6 @@
 /** The page of metrics, with the texts that agents give to Prometheus. */
-import { agentsOf, code, page, table } from "./markdown.js";
-import { type Offers, tiersWith } from "./offers.js";
+import { agentsOf, code, page, table } from "./markdown.ts";
+import { type Offers, tiersWith } from "./offers.ts";
 
 export function metricsPage(offers: Offers): string {
   const byName = new Map([...offers.regional.metrics, ...offers.global.metrics].map((metric) => [metric.name, metric]));

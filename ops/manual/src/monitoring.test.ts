@@ -2,8 +2,8 @@
 import { KINDS } from "@patina/health";
 import { manualText } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { alertsPage, readAlertRules } from "./alerts.js";
-import { findingsPage } from "./findings.js";
+import { alertsPage, readAlertRules } from "./alerts.ts";
+import { findingsPage } from "./findings.ts";
 
 test("every finding is listed once, with its severity", () => {
   const wanted = Object.entries(KINDS).map(([name, [severity]]) => `\`${name}\` | ${severity}`);

@@ -1,15 +1,15 @@
 /** The reference pages that are written from the code. */
 import { join } from "node:path";
 import { CHECKOUT } from "@patina/testkit";
-import { alertsPage } from "./alerts.js";
-import { commandsPage } from "./commands.js";
-import { configurationPage } from "./configuration.js";
-import { consulApiPage } from "./consul-api.js";
-import { errorsPage } from "./errors.js";
-import { findingsPage } from "./findings.js";
-import { metricsPage } from "./metrics.js";
-import { readOffers } from "./offers.js";
-import { routesPage } from "./routes.js";
+import { alertsPage } from "./alerts.ts";
+import { commandsPage } from "./commands.ts";
+import { configurationPage } from "./configuration.ts";
+import { consulApiPage } from "./consul-api.ts";
+import { errorsPage } from "./errors.ts";
+import { findingsPage } from "./findings.ts";
+import { metricsPage } from "./metrics.ts";
+import { readOffers } from "./offers.ts";
+import { routesPage } from "./routes.ts";
 
 export const REFERENCE = join(CHECKOUT, "ops/guide/reference");
 

@@ -5,7 +5,7 @@ import { needsLinux } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { CHECKOUT } from "@patina/testkit";
 import { beforeAll, expect, test } from "vitest";
-import { REFERENCE, referencePages } from "./pages.js";
+import { REFERENCE, referencePages } from "./pages.ts";
 
 /** The pages come from agents of the test kit. */
 const LINUX = needsLinux("loopback addresses beside 127.0.0.1");

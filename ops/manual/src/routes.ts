@@ -1,7 +1,7 @@
 /** The page of HTTP routes, from the contract. */
 import { NDJSON, type Route, ROUTES_BY_TOPIC } from "@patina/contract";
-import { agentsOf, code, page, table } from "./markdown.js";
-import { type Offers, tiersWith } from "./offers.js";
+import { agentsOf, code, page, table } from "./markdown.ts";
+import { type Offers, tiersWith } from "./offers.ts";
 
 export function routesPage(offers: Offers): string {
   const topics = Object.entries(ROUTES_BY_TOPIC).flatMap(([topic, routes]) => [

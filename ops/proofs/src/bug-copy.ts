@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { transformSync } from "rolldown/utils";
-import { copyCheckout } from "./copy-checkout.js";
-import { runnerNameOf } from "./lock.js";
-import { type PlantedBug, withBug } from "./planted-bug.js";
+import { copyCheckout } from "./copy-checkout.ts";
+import { runnerNameOf } from "./lock.ts";
+import { type PlantedBug, withBug } from "./planted-bug.ts";
 
 /** These tests start agents, which run the bundled programs. */
 const WITH_AGENTS = /^ops\/(e2e|scenarios\/src\/year)\//;

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { RESULTS_FILE } from "./results.js";
+import { RESULTS_FILE } from "./results.ts";
 
 const SOURCE = ["--", ".", `:!${RESULTS_FILE}*`];
 const HASH_LENGTH = 12;

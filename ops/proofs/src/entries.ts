@@ -1,7 +1,7 @@
 /** What the proof tier consists of, and in which order it runs. */
-import type { PlantedBug } from "./planted-bug.js";
-import type { Result, Results } from "./results.js";
-import { runsIn, type Tier, tierOf } from "./tiers.js";
+import type { PlantedBug } from "./planted-bug.ts";
+import type { Result, Results } from "./results.ts";
+import { runsIn, type Tier, tierOf } from "./tiers.ts";
 
 /** One run of a test file. */
 export interface Entry {

@@ -2,15 +2,15 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { commitsSince, currentCommit, isDirty } from "./commits.js";
-import { entriesOf, type Entry, hasPassed, oldestFirst, select } from "./entries.js";
-import { lockCheckout } from "./lock.js";
-import { loadPlantedBugs } from "./planted-bug.js";
-import { readResults, type Results, RESULTS_FILE } from "./results.js";
-import { Runner } from "./runner.js";
-import { withheldVariables } from "./test-run.js";
-import { testFilesIn } from "./tiers.js";
-import { OUTCOMES, type Verdict } from "./verdicts.js";
+import { commitsSince, currentCommit, isDirty } from "./commits.ts";
+import { entriesOf, type Entry, hasPassed, oldestFirst, select } from "./entries.ts";
+import { lockCheckout } from "./lock.ts";
+import { loadPlantedBugs } from "./planted-bug.ts";
+import { readResults, type Results, RESULTS_FILE } from "./results.ts";
+import { Runner } from "./runner.ts";
+import { withheldVariables } from "./test-run.ts";
+import { testFilesIn } from "./tiers.ts";
+import { OUTCOMES, type Verdict } from "./verdicts.ts";
 
 const USAGE = `usage: npm run proof -- [WORD…] [--bugs] [--since COMMIT | --again] [--minutes N] [--seed N] [--list]
 

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { OUTCOMES } from "./verdicts.js";
+import { OUTCOMES } from "./verdicts.ts";
 
 export const RESULTS_FILE = "ops/proofs/results.jsonl";
 

@@ -8,9 +8,9 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { needs, needsAll, needsLinux } from "@patina/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { PlantedBug } from "./planted-bug.js";
-import { readResults, type Result, RESULTS_FILE } from "./results.js";
-import { runTestFile } from "./test-run.js";
+import type { PlantedBug } from "./planted-bug.ts";
+import { readResults, type Result, RESULTS_FILE } from "./results.ts";
+import { runTestFile } from "./test-run.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const IMPORTS = `import { spawn } from "node:child_process"; import * as fs from "node:fs"; import { expect, test } from "vitest";

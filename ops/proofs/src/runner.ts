@@ -2,13 +2,13 @@
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { monotonicMs, newSeed, systemNow } from "@patina/system";
-import { BugCopy } from "./bug-copy.js";
-import { asDirty, currentCommit, isDirty, lastEditMs } from "./commits.js";
-import { baselineOf, type Entry, fitsInto, hasPassed } from "./entries.js";
-import type { PlantedBug } from "./planted-bug.js";
-import { readResults, saveResult } from "./results.js";
-import { runTestFile } from "./test-run.js";
-import { judgeBug, judgeProof, type TestReport, type Verdict } from "./verdicts.js";
+import { BugCopy } from "./bug-copy.ts";
+import { asDirty, currentCommit, isDirty, lastEditMs } from "./commits.ts";
+import { baselineOf, type Entry, fitsInto, hasPassed } from "./entries.ts";
+import type { PlantedBug } from "./planted-bug.ts";
+import { readResults, saveResult } from "./results.ts";
+import { runTestFile } from "./test-run.ts";
+import { judgeBug, judgeProof, type TestReport, type Verdict } from "./verdicts.ts";
 
 const LOGS = "node_modules/.cache/proofs";
 /** Above the seeds that tests always use, and with room for a range within 31 bits. */

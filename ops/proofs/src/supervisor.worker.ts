@@ -7,7 +7,7 @@ import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
-import { killDescendants, killHeirsOf } from "./descendants.js";
+import { killDescendants, killHeirsOf } from "./descendants.ts";
 
 /** Killed programs may still be closing their files. */
 const REMOVE_RETRIES_MAX = 5;

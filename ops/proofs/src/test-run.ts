@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Entry } from "./entries.js";
-import type { TestReport } from "./verdicts.js";
+import type { Entry } from "./entries.ts";
+import type { TestReport } from "./verdicts.ts";
 
 const SUPERVISOR = fileURLToPath(new URL("../dist/supervisor.worker.js", import.meta.url));
 const VITEST = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts"];

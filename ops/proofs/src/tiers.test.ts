@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { entriesOf, fitsInto, LONG_PROOFS, select } from "./entries.js";
-import { hasTrait, runsIn, suffixesOf, testFilesIn, tierOf, TIERS, TRAITS } from "./tiers.js";
+import { entriesOf, fitsInto, LONG_PROOFS, select } from "./entries.ts";
+import { hasTrait, runsIn, suffixesOf, testFilesIn, tierOf, TIERS, TRAITS } from "./tiers.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const FILES = testFilesIn(ROOT);

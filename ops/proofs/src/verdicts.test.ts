@@ -1,6 +1,6 @@
 /** A check that did not run, or that only ran out of time, never counts as passed. */
 import { expect, test } from "vitest";
-import { judgeBug, judgeProof, type TestReport } from "./verdicts.js";
+import { judgeBug, judgeProof, type TestReport } from "./verdicts.ts";
 
 const CLEAN: TestReport = { passed: 3, failures: [], skips: [] };
 const failing = (...errors: string[]): TestReport => ({ ...CLEAN, failures: [{ test: "a test", errors }] });

@@ -1,5 +1,5 @@
 /** Decides what one run of a test file proves. */
-import type { PlantedBug } from "./planted-bug.js";
+import type { PlantedBug } from "./planted-bug.ts";
 
 export const OUTCOMES = ["passed", "failed", "interrupted", "cannot run here"] as const;
 

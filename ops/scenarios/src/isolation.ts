@@ -1,7 +1,7 @@
 /** Nodes that lost all others, or that no longer receive anything. */
 import { defaultMembershipConfig } from "@patina/membership";
 import { MembershipCluster } from "@patina/sim";
-import { expectThat, type Scenario } from "./scenario.js";
+import { expectThat, type Scenario } from "./scenario.ts";
 
 export const isolatedNode: Scenario = {
   id: "F7",

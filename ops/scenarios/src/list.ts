@@ -1,9 +1,9 @@
 /** All simulated scenarios, by number. */
-import { deafNode, isolatedNode } from "./isolation.js";
-import { manyRestarts, massRestart } from "./restarts.js";
-import { absurdIncarnation, staleAliveClaim, mutualDeath, noResurrection } from "./rumours.js";
-import type { Scenario } from "./scenario.js";
-import { changingRoundTrips, overwhelmed, stalls, stalledMainThread } from "./slowness.js";
+import { deafNode, isolatedNode } from "./isolation.ts";
+import { manyRestarts, massRestart } from "./restarts.ts";
+import { absurdIncarnation, staleAliveClaim, mutualDeath, noResurrection } from "./rumours.ts";
+import type { Scenario } from "./scenario.ts";
+import { changingRoundTrips, overwhelmed, stalls, stalledMainThread } from "./slowness.ts";
 
 export const SCENARIOS: readonly Scenario[] = [
   massRestart,

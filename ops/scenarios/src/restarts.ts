@@ -1,6 +1,6 @@
 /** Nodes that restart: all at once, or again and again. */
 import { MembershipCluster, measureMassRestart } from "@patina/sim";
-import { expectThat, type Scenario } from "./scenario.js";
+import { expectThat, type Scenario } from "./scenario.ts";
 
 const SIZE = 60;
 

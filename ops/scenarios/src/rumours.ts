@@ -1,7 +1,7 @@
 /** Wrong records about a node: outdated, out of order, absurd, or about each other. */
 import { MembershipCluster } from "@patina/sim";
-import { recordOf, sendForged } from "./forged-datagrams.js";
-import { expectThat, type Scenario } from "./scenario.js";
+import { recordOf, sendForged } from "./forged-datagrams.ts";
+import { expectThat, type Scenario } from "./scenario.ts";
 
 const stateAt = (cluster: MembershipCluster, observer: number, of: number): string | undefined =>
   cluster

@@ -8,7 +8,7 @@ import {
   ROUGH_CONDITIONS,
   runSeed,
 } from "@patina/sim";
-import { expectThat, type Scenario } from "./scenario.js";
+import { expectThat, type Scenario } from "./scenario.ts";
 
 export const overwhelmed: Scenario = {
   id: "F9",

@@ -1,5 +1,5 @@
 /** Simulates whole clusters in virtual time from a seed, with the production classes. */
-export { runSeed } from "./run/run-seed.js";
-export { MembershipCluster, MEMBERSHIP_CLUSTER, addressOfNode, nodeIdOf } from "./membership/membership-cluster.js";
-export { countFalseDeaths, measureMassRestart, ROUGH_CONDITIONS } from "./membership/detection.js";
-export { PERFECT_NETWORK, type Plan } from "./plan/plan.js";
+export { runSeed } from "./run/run-seed.ts";
+export { MembershipCluster, MEMBERSHIP_CLUSTER, addressOfNode, nodeIdOf } from "./membership/membership-cluster.ts";
+export { countFalseDeaths, measureMassRestart, ROUGH_CONDITIONS } from "./membership/detection.ts";
+export { PERFECT_NETWORK, type Plan } from "./plan/plan.ts";

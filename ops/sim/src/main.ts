@@ -15,11 +15,11 @@ import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { runSeeds } from "./campaign/campaign.js";
-import { printDetection } from "./membership/report.js";
-import { Tally } from "./coverage/tally.js";
-import { SIMULATIONS } from "./run/simulation.js";
-import { printSpread } from "./spread/report.js";
+import { runSeeds } from "./campaign/campaign.ts";
+import { printDetection } from "./membership/report.ts";
+import { Tally } from "./coverage/tally.ts";
+import { SIMULATIONS } from "./run/simulation.ts";
+import { printSpread } from "./spread/report.ts";
 
 const USAGE =
   "usage: npm run sim -- [--tiers] [--seed N [--plan FILE] | --seeds COUNT --from N --jobs N] [--twice] | --detection | --spread";

@@ -1,5 +1,5 @@
 /** What a fleet needs from its network. `Loopback` imitates one inside Node, and `RealNetwork` builds one in the kernel. */
-import type { Environment } from "./processes/commands.js";
+import type { Environment } from "./processes/commands.ts";
 
 export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul" | "corrosion" | "postgres" | "xds", number>>;
 

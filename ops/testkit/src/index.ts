@@ -1,23 +1,23 @@
 /** Real agents for tests, scenarios and benchmarks: ops/testkit/README.md. */
-export { DevFleet } from "./fleet/dev-fleet.js";
-export { DEFAULT_APP, Fleet } from "./fleet/fleet.js";
-export { THREE_HOSTS, TWO_REGIONS } from "./fleet/first-steps.js";
-export type { FleetOptions } from "./fleet/options.js";
-export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.js";
-export { actAsOperator } from "./fleet/identity.js";
-export { filledApp, fillIndex } from "./fleet/large-index.js";
-export { PoorLink } from "./loopback/poor-link.js";
-export type { Machine, NewMachine } from "./fleet/machines.js";
-export { NO_CHECKPOINTS, openRegion } from "./fleet/open-region.js";
-export { S3_PROGRAMS } from "./fleet/s3-store.js";
-export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.js";
-export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
-export { hostNameOf } from "./loopback/names.js";
-export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.js";
-export { PROBES } from "./observer/interfaces.js";
-export { Observer, type ObserverOptions } from "./observer/observer.js";
-export { Agent, type Readiness } from "./processes/agent.js";
-export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.js";
+export { DevFleet } from "./fleet/dev-fleet.ts";
+export { DEFAULT_APP, Fleet } from "./fleet/fleet.ts";
+export { THREE_HOSTS, TWO_REGIONS } from "./fleet/first-steps.ts";
+export type { FleetOptions } from "./fleet/options.ts";
+export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.ts";
+export { actAsOperator } from "./fleet/identity.ts";
+export { filledApp, fillIndex } from "./fleet/large-index.ts";
+export { PoorLink } from "./loopback/poor-link.ts";
+export type { Machine, NewMachine } from "./fleet/machines.ts";
+export { NO_CHECKPOINTS, openRegion } from "./fleet/open-region.ts";
+export { S3_PROGRAMS } from "./fleet/s3-store.ts";
+export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.ts";
+export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.ts";
+export { hostNameOf } from "./loopback/names.ts";
+export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.ts";
+export { PROBES } from "./observer/interfaces.ts";
+export { Observer, type ObserverOptions } from "./observer/observer.ts";
+export { Agent, type Readiness } from "./processes/agent.ts";
+export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.ts";
 export {
   type CommandResult,
   type Environment,
@@ -28,33 +28,33 @@ export {
   type Started,
   startPatina,
   startProgram,
-} from "./processes/commands.js";
-export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaCommand, patinaIn } from "./processes/programs.js";
-export { RESTART_AFTER_MS, scheduleHostsTogether, Service } from "./processes/service.js";
-export { heldAfterRenameOf, killedAtRename, STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.js";
-export { run } from "./sandbox/command.js";
-export { Network } from "./sandbox/network.js";
-export { playInSandbox } from "./sandbox/play-in-sandbox.js";
-export { cutPower, needsPowerCuts, PowerDisk } from "./sandbox/power-disk.js";
-export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
-export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
-export { ENGINE_SYSTEMS, PACKAGED_ENGINES, type PackagedEngine, setUpEngine } from "./systemd/container-engines.js";
-export { debianRoot, type Software } from "./systemd/debian-root.js";
-export { needsSystemdHosts, SystemdHosts } from "./systemd/systemd-hosts.js";
-export type { SystemdHost } from "./systemd/systemd-host.js";
-export { startBrowser } from "./tools/browser.js";
-export { startConsul } from "./tools/consul.js";
-export { startEnvoy } from "./tools/envoy.js";
-export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
-export { manualBlocks, manualText } from "./tools/manual.js";
-export { type Engine, needsDocker, needsPodman, startDocker, startPodman } from "./tools/containers.js";
-export { guideBlock, programsOf, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
-export { Runbook } from "./tools/runbook.js";
-export { serveBoth } from "./tools/serve-both.js";
-export { SteadyRequests } from "./tools/steady-requests.js";
-export { Terminal } from "./tools/terminal.js";
-export { XdsClient, type XdsOptions } from "./tools/xds-client.js";
-export { ExpectationFailed, expectThat, expectWithin, seconds, succeeds, until } from "./until.js";
+} from "./processes/commands.ts";
+export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaCommand, patinaIn } from "./processes/programs.ts";
+export { RESTART_AFTER_MS, scheduleHostsTogether, Service } from "./processes/service.ts";
+export { heldAfterRenameOf, killedAtRename, STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.ts";
+export { run } from "./sandbox/command.ts";
+export { Network } from "./sandbox/network.ts";
+export { playInSandbox } from "./sandbox/play-in-sandbox.ts";
+export { cutPower, needsPowerCuts, PowerDisk } from "./sandbox/power-disk.ts";
+export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.ts";
+export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.ts";
+export { ENGINE_SYSTEMS, PACKAGED_ENGINES, type PackagedEngine, setUpEngine } from "./systemd/container-engines.ts";
+export { debianRoot, type Software } from "./systemd/debian-root.ts";
+export { needsSystemdHosts, SystemdHosts } from "./systemd/systemd-hosts.ts";
+export type { SystemdHost } from "./systemd/systemd-host.ts";
+export { startBrowser } from "./tools/browser.ts";
+export { startConsul } from "./tools/consul.ts";
+export { startEnvoy } from "./tools/envoy.ts";
+export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.ts";
+export { manualBlocks, manualText } from "./tools/manual.ts";
+export { type Engine, needsDocker, needsPodman, startDocker, startPodman } from "./tools/containers.ts";
+export { guideBlock, programsOf, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.ts";
+export { Runbook } from "./tools/runbook.ts";
+export { serveBoth } from "./tools/serve-both.ts";
+export { SteadyRequests } from "./tools/steady-requests.ts";
+export { Terminal } from "./tools/terminal.ts";
+export { XdsClient, type XdsOptions } from "./tools/xds-client.ts";
+export { ExpectationFailed, expectThat, expectWithin, seconds, succeeds, until } from "./until.ts";
 export {
   buildRelease,
   commitNamed,
@@ -62,5 +62,5 @@ export {
   LAST_RELEASE,
   needsRelease,
   type Release,
-} from "./processes/releases.js";
-export { layOutPackage, packageFiles } from "./processes/package-files.js";
+} from "./processes/releases.ts";
+export { layOutPackage, packageFiles } from "./processes/package-files.ts";

@@ -1,6 +1,6 @@
 /** A wait fails for a condition that is not met, and never for a look that came late. */
 import { expect, test } from "vitest";
-import { ExpectationFailed, expectWithin, until } from "./until.js";
+import { ExpectationFailed, expectWithin, until } from "./until.ts";
 
 /** Holds this thread up, as a starved computer does. */
 const stall = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

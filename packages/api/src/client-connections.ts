@@ -8,8 +8,8 @@ import { connect, isIP, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { forFirstRequest } from "@patina/system";
-import { isUntrusted } from "./client-errors.js";
-import { SpareConnections } from "./client-spares.js";
+import { isUntrusted } from "./client-errors.ts";
+import { SpareConnections } from "./client-spares.ts";
 
 const CONNECT_WITHIN_MS = 10_000;
 /** An idle connection is closed after this time, or a second before the time that the server has named. */

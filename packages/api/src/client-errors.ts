@@ -5,7 +5,7 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import { PatinaError, unanswered } from "@patina/client/transport";
-import { errorOf } from "./problem.js";
+import { errorOf } from "./problem.ts";
 
 /** Matches OpenSSL's messages for a certificate from an unknown CA. */
 const UNTRUSTED = /self-signed certificate|unable to verify the first certificate|unable to get local issuer/;

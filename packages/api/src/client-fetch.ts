@@ -6,12 +6,12 @@
  * which is normally the same, but can be a tunnel such as `https://localhost:9000`, or a socket (`unix:/PATH`).
  */
 import { OPERATION_HEADER } from "@patina/contract";
-import { wrapLocalError } from "./client-errors.js";
-import { currentIdentity, currentOperation } from "./client-identity.js";
-import { send } from "./client-request.js";
-import { reachableUrlOf } from "./client-url-overrides.js";
-import { connectionsTo, plaintextPool } from "./client-pools.js";
-import { sendFollowingRedirects } from "./client-redirects.js";
+import { wrapLocalError } from "./client-errors.ts";
+import { currentIdentity, currentOperation } from "./client-identity.ts";
+import { send } from "./client-request.ts";
+import { reachableUrlOf } from "./client-url-overrides.ts";
+import { connectionsTo, plaintextPool } from "./client-pools.ts";
+import { sendFollowingRedirects } from "./client-redirects.ts";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 

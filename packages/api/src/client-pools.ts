@@ -8,9 +8,9 @@ import type { ConnectionOptions, DetailedPeerCertificate, PeerCertificate, Secur
 import { must } from "@patina/base";
 import { judgeCertificate, ParsedCertificate } from "@patina/security/judge";
 import { hostNow } from "@patina/system";
-import { Connections } from "./client-connections.js";
-import { currentIdentity } from "./client-identity.js";
-import { expectedNameAt } from "./client-url-overrides.js";
+import { Connections } from "./client-connections.ts";
+import { currentIdentity } from "./client-identity.ts";
+import { expectedNameAt } from "./client-url-overrides.ts";
 
 /** The TLS contexts and connection pools for one set of CAs. They are replaced when the CAs change. */
 interface TrustedCas {

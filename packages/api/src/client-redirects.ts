@@ -2,10 +2,10 @@
  * Follows the redirects that a proxy in front of the agents may return to an API call. As with `fetch`, the credential
  * is not sent to another origin.
  */
-import type { Connections } from "./client-connections.js";
-import { connectionsTo } from "./client-pools.js";
-import { type OutgoingRequest, send } from "./client-request.js";
-import type { LightResponse } from "./client-response.js";
+import type { Connections } from "./client-connections.ts";
+import { connectionsTo } from "./client-pools.ts";
+import { type OutgoingRequest, send } from "./client-request.ts";
+import type { LightResponse } from "./client-response.ts";
 
 /** The most redirects that are followed. A further redirect is returned as the response, which the caller reports. */
 const REDIRECTS_MAX = 5;

@@ -7,8 +7,8 @@ import { type IncomingMessage, request } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { NotSent } from "@patina/client/transport";
-import type { Connections, Target } from "./client-connections.js";
-import { LightResponse } from "./client-response.js";
+import type { Connections, Target } from "./client-connections.ts";
+import { LightResponse } from "./client-response.ts";
 
 export interface OutgoingRequest {
   readonly method: string;

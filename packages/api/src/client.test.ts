@@ -7,7 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { API } from "@patina/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PatinaClient, useIdentity } from "./client.js";
+import { PatinaClient, useIdentity } from "./client.ts";
 
 let server: Server | undefined;
 

@@ -32,19 +32,19 @@ import {
   urlOf,
 } from "@patina/contract";
 import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
-import type { OnError } from "./bodies/bulk-load.js";
-import { stringifyExactly } from "./bodies/exact-json.js";
-import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./client-errors.js";
-import { identifiedFetch, type Sign } from "./client-fetch.js";
-import { deadlineSignal } from "./deadline.js";
+import type { OnError } from "./bodies/bulk-load.ts";
+import { stringifyExactly } from "./bodies/exact-json.ts";
+import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./client-errors.ts";
+import { identifiedFetch, type Sign } from "./client-fetch.ts";
+import { deadlineSignal } from "./deadline.ts";
 
-export { LongNumber } from "./bodies/exact-json.js";
-export { assertJsonWithinLimits } from "./bodies/json-limits.js";
-export { isUntrusted } from "./client-errors.js";
-export { dropOpeningConnections } from "./client-connections.js";
-export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
-export { type Identity, useIdentity, useOperation } from "./client-identity.js";
-export { expectedNameAt, expectName, reachableUrlOf, reachThrough } from "./client-url-overrides.js";
+export { LongNumber } from "./bodies/exact-json.ts";
+export { assertJsonWithinLimits } from "./bodies/json-limits.ts";
+export { isUntrusted } from "./client-errors.ts";
+export { dropOpeningConnections } from "./client-connections.ts";
+export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.ts";
+export { type Identity, useIdentity, useOperation } from "./client-identity.ts";
+export { expectedNameAt, expectName, reachableUrlOf, reachThrough } from "./client-url-overrides.ts";
 
 export interface ClientOptions {
   readonly timeoutMs?: number;

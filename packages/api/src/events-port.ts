@@ -4,7 +4,7 @@
  * daemon's `EventRecord` implements the interface.
  */
 import type { Answer, Api } from "@patina/contract";
-import type { AdmittedRequest } from "./access/lease.js";
+import type { AdmittedRequest } from "./access/lease.ts";
 
 /**
  * Who requested an action. A caller without a name is recorded as anonymous. `operation` is a label that a CLI command

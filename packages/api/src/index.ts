@@ -4,13 +4,13 @@
  * interfaces called _ports_, which the daemon implements. They must not open the database, or make any decision about
  * replication.
  */
-export { rightMissing } from "./access/access-errors.js";
-export type { ApiRequest, RequestedAccess } from "./access/api-request.js";
-export { ACCESS_MODES, Guard } from "./access/guard.js";
-export type { UsedCredential } from "./access/credential-rules.js";
-export { hashOf, idInToken, newTokenText } from "./access/token-text.js";
-export type { RequestHandle, AdmittedRequest } from "./access/lease.js";
-export { assertMayAccessApp, admittedRequestOf } from "./access/middleware.js";
+export { rightMissing } from "./access/access-errors.ts";
+export type { ApiRequest, RequestedAccess } from "./access/api-request.ts";
+export { ACCESS_MODES, Guard } from "./access/guard.ts";
+export type { UsedCredential } from "./access/credential-rules.ts";
+export { hashOf, idInToken, newTokenText } from "./access/token-text.ts";
+export type { RequestHandle, AdmittedRequest } from "./access/lease.ts";
+export { assertMayAccessApp, admittedRequestOf } from "./access/middleware.ts";
 export {
   countsAsUse,
   type ExpiringCredential,
@@ -19,7 +19,7 @@ export {
   isNearExpiry,
   type ValidityPeriod,
   WARN_BEFORE_MS,
-} from "./access/expiry-warnings.js";
+} from "./access/expiry-warnings.ts";
 export {
   checkToken,
   type Extension,
@@ -28,10 +28,10 @@ export {
   expiryAfterExtension,
   type TokenOrigin,
   type TokenRules,
-} from "./access/token-check.js";
-export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
-export { originOrHostProblem, isSafeName, nameIn } from "./access/origin.js";
-export { type Caller, type Level, LEVELS, mayCall, scopeText } from "./rights.js";
+} from "./access/token-check.ts";
+export { apiRequestOf, quickRequestOf } from "./access/node-request.ts";
+export { originOrHostProblem, isSafeName, nameIn } from "./access/origin.ts";
+export { type Caller, type Level, LEVELS, mayCall, scopeText } from "./rights.ts";
 export type {
   AccessPort,
   JoinTokensPort,
@@ -39,24 +39,24 @@ export type {
   ListedJoinToken,
   Revocation,
   TokensPort,
-} from "./routes/access-ports.js";
-export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.js";
-export { changesIn } from "./routes/schema-routes.js";
-export { serve } from "./serve.js";
-export { socketOptions } from "./socket-options.js";
-export { JSON_DEPTH_MAX } from "./bodies/json-limits.js";
-export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
-export { assertFewStatements, namedParameters } from "./bodies/statement.js";
-export { jsonBody } from "./bodies/json-body.js";
-export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.js";
-export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
-export { toValues } from "./bodies/object-line.js";
-export { linesOf } from "./bodies/ndjson-lines.js";
-export { closeDistrustedConnections } from "./client-pools.js";
-export { type Identity, useIdentity } from "./client-identity.js";
-export { type LoadResult, type RejectedLine, PatinaClient, type Sign } from "./client.js";
-export type { Actor, RecordedAction, ActionOutcome, EventsPort } from "./events-port.js";
-export { deadlineSignal } from "./deadline.js";
+} from "./routes/access-ports.ts";
+export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.ts";
+export { changesIn } from "./routes/schema-routes.ts";
+export { serve } from "./serve.ts";
+export { socketOptions } from "./socket-options.ts";
+export { JSON_DEPTH_MAX } from "./bodies/json-limits.ts";
+export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.ts";
+export { assertFewStatements, namedParameters } from "./bodies/statement.ts";
+export { jsonBody } from "./bodies/json-body.ts";
+export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.ts";
+export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.ts";
+export { toValues } from "./bodies/object-line.ts";
+export { linesOf } from "./bodies/ndjson-lines.ts";
+export { closeDistrustedConnections } from "./client-pools.ts";
+export { type Identity, useIdentity } from "./client-identity.ts";
+export { type LoadResult, type RejectedLine, PatinaClient, type Sign } from "./client.ts";
+export type { Actor, RecordedAction, ActionOutcome, EventsPort } from "./events-port.ts";
+export { deadlineSignal } from "./deadline.ts";
 export type {
   AgentPort,
   Requester,
@@ -68,13 +68,13 @@ export type {
   OwnersPort,
   Readiness,
   RepairReport,
-} from "./ports.js";
-export { errorOf, problemOf, problemResponse } from "./problem.js";
-export type { DirectAnswer, DirectRoute } from "./server/direct-route.js";
-export type { Certificate } from "./server/optional-tls.js";
-export { openPort, type Port, type Protocol } from "./server/port.js";
-export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.js";
-export type { ApiSocket } from "./server/api-socket.js";
-export type { SocketHandler } from "./server/sockets.js";
-export { defaultServerLimits } from "./server/server-limits.js";
-export { defaultBodyBudget } from "./server/body-budget.js";
+} from "./ports.ts";
+export { errorOf, problemOf, problemResponse } from "./problem.ts";
+export type { DirectAnswer, DirectRoute } from "./server/direct-route.ts";
+export type { Certificate } from "./server/optional-tls.ts";
+export { openPort, type Port, type Protocol } from "./server/port.ts";
+export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.ts";
+export type { ApiSocket } from "./server/api-socket.ts";
+export type { SocketHandler } from "./server/sockets.ts";
+export { defaultServerLimits } from "./server/server-limits.ts";
+export { defaultBodyBudget } from "./server/body-budget.ts";

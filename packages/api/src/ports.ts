@@ -22,8 +22,8 @@ import type {
 } from "@patina/base";
 import type { Answer, Api, Body, GivenAnswer } from "@patina/contract";
 import type { Member } from "@patina/membership";
-import type { AdmittedRequest } from "./access/lease.js";
-import type { Actor, EventsPort } from "./events-port.js";
+import type { AdmittedRequest } from "./access/lease.ts";
+import type { Actor, EventsPort } from "./events-port.ts";
 
 /** The caller on whose behalf SQL runs. It decides the limits that apply, and the name in the event log. */
 export type Requester = Omit<AdmittedRequest, "caller"> & Actor;

@@ -3,8 +3,8 @@
  * credential as an ordinary API request, and over HTTPS its server is checked in the same way.
  */
 import type { ClientRequestArgs } from "node:http";
-import { currentIdentity } from "./client-identity.js";
-import { connectionsTo } from "./client-pools.js";
+import { currentIdentity } from "./client-identity.ts";
+import { connectionsTo } from "./client-pools.ts";
 
 export interface SocketOptions extends Pick<ClientRequestArgs, "createConnection"> {
   readonly headers: Record<string, string>;

@@ -6,7 +6,7 @@
  */
 import { isFutureDated, type Manifest, partsOfId, type Proof } from "@patina/checkpoint";
 import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
-import type { RunningAgent } from "./running-agent.js";
+import type { RunningAgent } from "./running-agent.ts";
 
 export async function announce(driver: RunningAgent, database: ReplicatedDatabase, manifest: Manifest): Promise<void> {
   const { id, level, takenAtMs: atMs } = manifest;

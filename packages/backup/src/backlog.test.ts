@@ -1,8 +1,8 @@
 /** Finding the checkpoint that a restored database came from, although it has only an older announcement. */
 import { openGeneration } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
-import { readNewestStored } from "./backlog.js";
-import { CLUSTER, LoneRegion, MINUTE } from "./testing/lone-region.js";
+import { readNewestStored } from "./backlog.ts";
+import { CLUSTER, LoneRegion, MINUTE } from "./testing/lone-region.ts";
 
 test("the newest checkpoint is the generation's last one, or else the one that it began with", async () => {
   const region = new LoneRegion();

@@ -4,7 +4,7 @@
  */
 import { asAppError } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { StoreClock } from "./store-clock.js";
+import type { StoreClock } from "./store-clock.ts";
 
 /**
  * Failing bases are reported only after this time, because deltas continue meanwhile, and another member may succeed.

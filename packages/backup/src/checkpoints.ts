@@ -17,8 +17,8 @@ import {
 import type { Api, Body } from "@patina/contract";
 import type { CheckpointNote } from "@patina/database";
 import { newBytes } from "@patina/system";
-import type { DeltaThread } from "./taking/delta-thread.js";
-import { verifyByRestore } from "./restoring/restore-chains.js";
+import type { DeltaThread } from "./taking/delta-thread.ts";
+import { verifyByRestore } from "./restoring/restore-chains.ts";
 
 /** The parts that do the work. They exist only if an object store is configured. */
 export interface CheckpointParts {

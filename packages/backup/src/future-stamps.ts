@@ -6,7 +6,7 @@
 import { hlcToMs } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { ReplicatedDatabase } from "@patina/database";
-import { isFutureTimestamp } from "./restoring/trust.js";
+import { isFutureTimestamp } from "./restoring/trust.ts";
 
 export function futureStampsFault(
   database: Pick<ReplicatedDatabase, "cluster" | "highWater">,

@@ -25,8 +25,8 @@ export {
   isOwnTurn,
   type Obstacle,
   retryPauseMs,
-} from "./turns/departure.js";
-export { judgeHearsay } from "./turns/hearsay.js";
+} from "./turns/departure.ts";
+export { judgeHearsay } from "./turns/hearsay.ts";
 export {
   isOverdue,
   type PeerProgress,
@@ -37,50 +37,50 @@ export {
   type Sightings,
   stands,
   TURN_LIMITS,
-} from "./turns/line.js";
-export { advanceSettling, beginSettling, canCombine, type Outstanding, type Settling } from "./turns/settling.js";
-export { Checkpoints } from "./checkpoints.js";
-export { checkpointConfigSchema } from "./config.js";
-export { removeLeftovers } from "./drill/drill-runner.js";
-export { restoreIfNecessary, startCheckpoints } from "./open.js";
-export { futureStampsFault } from "./future-stamps.js";
-export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.js";
-export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.js";
-export { GenerationWatch } from "./restoring/generation-watch.js";
-export type { PendingSwitch } from "./restoring/pending-switch.js";
-export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.js";
-export { prepareDataDir } from "./restoring/prepare-data-dir.js";
-export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.js";
+} from "./turns/line.ts";
+export { advanceSettling, beginSettling, canCombine, type Outstanding, type Settling } from "./turns/settling.ts";
+export { Checkpoints } from "./checkpoints.ts";
+export { checkpointConfigSchema } from "./config.ts";
+export { removeLeftovers } from "./drill/drill-runner.ts";
+export { restoreIfNecessary, startCheckpoints } from "./open.ts";
+export { futureStampsFault } from "./future-stamps.ts";
+export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.ts";
+export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.ts";
+export { GenerationWatch } from "./restoring/generation-watch.ts";
+export type { PendingSwitch } from "./restoring/pending-switch.ts";
+export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.ts";
+export { prepareDataDir } from "./restoring/prepare-data-dir.ts";
+export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.ts";
 export {
   type RestoreState,
   timestampFloorOf,
   verifyByRestore,
   withRestoredState,
   withTemporaryRestore,
-} from "./restoring/restore-chains.js";
-export { STORE_CHECK_WITHIN_MS } from "./restoring/restore-obstacles.js";
-export { isAnyRunning, remedyForLoss } from "./restoring/restore-generation.js";
+} from "./restoring/restore-chains.ts";
+export { STORE_CHECK_WITHIN_MS } from "./restoring/restore-obstacles.ts";
+export { isAnyRunning, remedyForLoss } from "./restoring/restore-generation.ts";
 export {
   isFutureTimestamp,
   revocationTimesByNode,
   type RevokedHost,
   revokedHostsIn,
   tipOf,
-} from "./restoring/trust.js";
-export { aliveIn, CheckpointService } from "./service.js";
-export { factsOfCheckpoint } from "./taking/facts.js";
-export { removeCheckpointTempFiles } from "./taking/taking.js";
-export { rewriteAt } from "./rewrite/at-agent.js";
-export type { Action } from "./rewrite/decide.js";
-export { watchRevertedLeases } from "./salvage/leases.js";
-export { SalvageFiles, salvageId } from "./salvage/salvage-files.js";
-export { AgentStore } from "./store/agent-store.js";
-export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.js";
-export { openSource, openStore, type Patience } from "./store/open-store.js";
-export { keyFileNameIn, s3CredentialsSchema, type StoreLocation, storeLocationOf } from "./store/store-setting.js";
-export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
-export { checkForOldDisk } from "./lost-writes/old-disk-check.js";
-export { keyOfGeneration } from "./restoring/restore-event.js";
+} from "./restoring/trust.ts";
+export { aliveIn, CheckpointService } from "./service.ts";
+export { factsOfCheckpoint } from "./taking/facts.ts";
+export { removeCheckpointTempFiles } from "./taking/taking.ts";
+export { rewriteAt } from "./rewrite/at-agent.ts";
+export type { Action } from "./rewrite/decide.ts";
+export { watchRevertedLeases } from "./salvage/leases.ts";
+export { SalvageFiles, salvageId } from "./salvage/salvage-files.ts";
+export { AgentStore } from "./store/agent-store.ts";
+export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.ts";
+export { openSource, openStore, type Patience } from "./store/open-store.ts";
+export { keyFileNameIn, s3CredentialsSchema, type StoreLocation, storeLocationOf } from "./store/store-setting.ts";
+export { eventOfRestore, type Restored } from "./restoring/restore-event.ts";
+export { checkForOldDisk } from "./lost-writes/old-disk-check.ts";
+export { keyOfGeneration } from "./restoring/restore-event.ts";
 export {
   ACTIONS,
   type Bounds,
@@ -89,8 +89,8 @@ export {
   type LeftBecause,
   type Present,
   type Rules,
-} from "./rewrite/decide.js";
-export { S3_LIMITS } from "./store/open-store.js";
-export { oldestKeptGeneration } from "./salvage/leases.js";
+} from "./rewrite/decide.ts";
+export { S3_LIMITS } from "./store/open-store.ts";
+export { oldestKeptGeneration } from "./salvage/leases.ts";
 export { isOutage } from "@patina/checkpoint";
-export { salvageRowsOfKeyRepair } from "./salvage/repaired-keys.js";
+export { salvageRowsOfKeyRepair } from "./salvage/repaired-keys.ts";

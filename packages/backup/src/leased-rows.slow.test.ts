@@ -7,13 +7,13 @@ import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from
 import { queryImage, ReplicatedDatabase, type SalvagedRow, takeImage } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { markLeftBehind } from "./restoring/left-behind-marker.js";
-import { prepareDataDir } from "./restoring/prepare-data-dir.js";
-import { timestampFloorOf } from "./restoring/restore-chains.js";
-import type { StartOptions } from "./restoring/start-options.js";
-import { watchRevertedLeases } from "./salvage/leases.js";
-import { SalvageFiles } from "./salvage/salvage-files.js";
-import { factsOfCheckpoint } from "./taking/facts.js";
+import { markLeftBehind } from "./restoring/left-behind-marker.ts";
+import { prepareDataDir } from "./restoring/prepare-data-dir.ts";
+import { timestampFloorOf } from "./restoring/restore-chains.ts";
+import type { StartOptions } from "./restoring/start-options.ts";
+import { watchRevertedLeases } from "./salvage/leases.ts";
+import { SalvageFiles } from "./salvage/salvage-files.ts";
+import { factsOfCheckpoint } from "./taking/facts.ts";
 
 const tableSql = (name: string, more = ""): string => `-- @app app
 -- @owner worker

@@ -10,17 +10,17 @@ import type { Credentials } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { ownershipEvidenceOf } from "./claimant.js";
-import type { RunningAgent } from "./running-agent.js";
-import type { RecoveryConfig } from "./config.js";
-import type { LoadNextConfig } from "./restoring/next-start.js";
-import type { StartOptions } from "./restoring/start-options.js";
-import type { Restored } from "./restoring/restore-event.js";
-import { prepareOrWait } from "./restoring/wait-for-restorable.js";
-import { CheckpointService } from "./service.js";
-import type { StoreAtStart } from "./service-options.js";
-import { openStore } from "./store/open-store.js";
-import type { StoreLocation } from "./store/store-setting.js";
+import { ownershipEvidenceOf } from "./claimant.ts";
+import type { RunningAgent } from "./running-agent.ts";
+import type { RecoveryConfig } from "./config.ts";
+import type { LoadNextConfig } from "./restoring/next-start.ts";
+import type { StartOptions } from "./restoring/start-options.ts";
+import type { Restored } from "./restoring/restore-event.ts";
+import { prepareOrWait } from "./restoring/wait-for-restorable.ts";
+import { CheckpointService } from "./service.ts";
+import type { StoreAtStart } from "./service-options.ts";
+import { openStore } from "./store/open-store.ts";
+import type { StoreLocation } from "./store/store-setting.ts";
 
 /**
  * How long a starting agent that has data waits to learn from the store whether the cluster was restored. After this

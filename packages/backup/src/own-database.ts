@@ -9,8 +9,8 @@ import { authoritiesOf, DATABASE_FILE, type ObjectStore, checkOwnership } from "
 import { type Credentials, fingerprintsOf } from "@patina/security";
 import { type FleetRecord, readFleetRecord, writeFleetRecord } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
-import type { RecoveryConfig } from "./config.js";
-import { withStoreTimeout } from "./restoring/prepare-data-dir.js";
+import type { RecoveryConfig } from "./config.ts";
+import { withStoreTimeout } from "./restoring/prepare-data-dir.ts";
 
 /** The timeout for asking the store. An agent that has data must be able to start while the store is down. */
 const ANSWER_WITHIN_MS = 3000;

@@ -20,8 +20,8 @@ import {
 import { queryImage } from "@patina/database";
 import { newBytes } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { checkpointConfigSchema } from "./config.js";
-import { storeLocationOf } from "./store/store-setting.js";
+import { checkpointConfigSchema } from "./config.ts";
+import { storeLocationOf } from "./store/store-setting.ts";
 
 /** File contents by path, in base64. */
 const files = JSON.parse(readFileSync(new URL("./testing/467b11b62.json", import.meta.url), "utf8")) as Readonly<

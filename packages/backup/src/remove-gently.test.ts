@@ -13,7 +13,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { removeGently, STEP_BYTES } from "./remove-gently.js";
+import { removeGently, STEP_BYTES } from "./remove-gently.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-remove-"));
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -5,7 +5,7 @@
 import type { AgentEvent } from "@patina/replication";
 import type { ReplicaState, Write, WriteOutcome } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { PendingSwitch } from "./restoring/pending-switch.js";
+import type { PendingSwitch } from "./restoring/pending-switch.ts";
 
 export interface RunningAgent {
   readonly replica: ReplicaState;

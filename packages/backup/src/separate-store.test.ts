@@ -2,7 +2,7 @@
 import { manifestKey, MemoryObjectStore } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { beforeEach, expect, test } from "vitest";
-import { SeparateStoreWatch } from "./separate-store.js";
+import { SeparateStoreWatch } from "./separate-store.ts";
 
 const MINUTE_MS = 60_000;
 

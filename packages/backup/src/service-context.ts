@@ -2,13 +2,13 @@
 import { guardWrites } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { systemNow } from "@patina/system";
-import { readNewestStored } from "./backlog.js";
-import { assertCouldStart } from "./restoring/next-start.js";
-import type { UpkeepOptions } from "./schedule/upkeep-options.js";
-import type { CheckpointServiceOptions } from "./service-options.js";
-import { CheckpointStatus } from "./status.js";
-import { StoreClock } from "./store-clock.js";
-import { StoreOwnership } from "./store-ownership.js";
+import { readNewestStored } from "./backlog.ts";
+import { assertCouldStart } from "./restoring/next-start.ts";
+import type { UpkeepOptions } from "./schedule/upkeep-options.ts";
+import type { CheckpointServiceOptions } from "./service-options.ts";
+import { CheckpointStatus } from "./status.ts";
+import { StoreClock } from "./store-clock.ts";
+import { StoreOwnership } from "./store-ownership.ts";
 
 export interface BackupContext {
   /** The agent's options. Every write to their store (`objects`) first checks `ownership`. */

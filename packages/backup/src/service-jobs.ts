@@ -5,14 +5,14 @@
  */
 import { DEFAULT_SCHEDULE, type Manifest, type Proof } from "@patina/checkpoint";
 import { OneShotProcess } from "@patina/system";
-import { announce, announceVerified } from "./announce.js";
-import { DrillRunner } from "./drill/drill-runner.js";
-import type { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
-import type { BaseRequest } from "./taking/base.js";
-import { DeltaThread } from "./taking/delta-thread.js";
-import { watchDivergence } from "./taking/divergence.js";
-import { CheckpointWriter } from "./taking/taking.js";
-import type { BackupContext } from "./service-context.js";
+import { announce, announceVerified } from "./announce.ts";
+import { DrillRunner } from "./drill/drill-runner.ts";
+import type { LostWritesWatch } from "./lost-writes/lost-writes-watch.ts";
+import type { BaseRequest } from "./taking/base.ts";
+import { DeltaThread } from "./taking/delta-thread.ts";
+import { watchDivergence } from "./taking/divergence.ts";
+import { CheckpointWriter } from "./taking/taking.ts";
+import type { BackupContext } from "./service-context.ts";
 
 export class BackupJobs {
   readonly writer: CheckpointWriter;

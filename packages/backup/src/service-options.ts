@@ -6,9 +6,9 @@ import type { AppError } from "@patina/base";
 import type { Claimant, ObjectStore, RetentionName } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
-import type { LoadNextConfig } from "./restoring/next-start.js";
-import type { RunningAgent } from "./running-agent.js";
-import type { StoreLocation } from "./store/store-setting.js";
+import type { LoadNextConfig } from "./restoring/next-start.ts";
+import type { RunningAgent } from "./running-agent.ts";
+import type { StoreLocation } from "./store/store-setting.ts";
 
 /** What the agent found out about the object store during startup. */
 export interface StoreAtStart {

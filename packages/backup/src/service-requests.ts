@@ -3,12 +3,12 @@
  * the API. Both can request a full checkpoint (a "base") or a test restore (a "drill"). `BackupJobs` does the work, and
  * announces the result to the other members.
  */
-import { Checkpoints } from "./checkpoints.js";
-import { findRestoreObstacles } from "./restoring/restore-obstacles.js";
-import { Upkeep } from "./schedule/upkeep.js";
-import { revokedNodesIn } from "./shut-out-watch.js";
-import { type BackupContext, reportFailure } from "./service-context.js";
-import type { BackupJobs } from "./service-jobs.js";
+import { Checkpoints } from "./checkpoints.ts";
+import { findRestoreObstacles } from "./restoring/restore-obstacles.ts";
+import { Upkeep } from "./schedule/upkeep.ts";
+import { revokedNodesIn } from "./shut-out-watch.ts";
+import { type BackupContext, reportFailure } from "./service-context.ts";
+import type { BackupJobs } from "./service-jobs.ts";
 
 /** Creates the component that checks the backup in the background, and repairs any damage. */
 export function createUpkeep(context: BackupContext, jobs: BackupJobs, mayUseStore: () => boolean): Upkeep {

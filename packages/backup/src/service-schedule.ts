@@ -3,13 +3,13 @@
  * pruning and repairs. The scheduler only supplies the ticks, and each component decides whether its work is due.
  */
 import { readManifest } from "@patina/checkpoint";
-import { CheckpointMaintenance } from "./schedule/maintenance.js";
-import { CheckpointScheduler } from "./schedule/scheduler.js";
-import type { Upkeep } from "./schedule/upkeep.js";
-import type { SeparateStoreWatch } from "./separate-store.js";
-import { DueCheckpoints } from "./taking/due-checkpoints.js";
-import { type BackupContext, reportFailure } from "./service-context.js";
-import type { BackupJobs } from "./service-jobs.js";
+import { CheckpointMaintenance } from "./schedule/maintenance.ts";
+import { CheckpointScheduler } from "./schedule/scheduler.ts";
+import type { Upkeep } from "./schedule/upkeep.ts";
+import type { SeparateStoreWatch } from "./separate-store.ts";
+import { DueCheckpoints } from "./taking/due-checkpoints.ts";
+import { type BackupContext, reportFailure } from "./service-context.ts";
+import type { BackupJobs } from "./service-jobs.ts";
 
 interface ScheduledWork {
   readonly dueCheckpoints: DueCheckpoints;

@@ -6,11 +6,11 @@
  * - `membership` has the store's client too, the other live members, and the checkpoints that members have announced.
  */
 import { systemNow } from "@patina/system";
-import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
-import { GenerationWatch } from "./restoring/generation-watch.js";
-import { SeparateStoreWatch } from "./separate-store.js";
-import { ShutOutWatch } from "./shut-out-watch.js";
-import type { BackupContext } from "./service-context.js";
+import { LostWritesWatch } from "./lost-writes/lost-writes-watch.ts";
+import { GenerationWatch } from "./restoring/generation-watch.ts";
+import { SeparateStoreWatch } from "./separate-store.ts";
+import { ShutOutWatch } from "./shut-out-watch.ts";
+import type { BackupContext } from "./service-context.ts";
 
 /**
  * Creates the watch that looks in the store for a notice that this host was revoked. The other members would not tell a

@@ -4,29 +4,29 @@
  */
 import { isUpFor } from "@patina/base";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
-import type { Checkpoints } from "./checkpoints.js";
-import type { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
-import type { GenerationWatch } from "./restoring/generation-watch.js";
-import type { RunningAgent } from "./running-agent.js";
-import type { CheckpointScheduler } from "./schedule/scheduler.js";
-import type { Upkeep } from "./schedule/upkeep.js";
-import type { SeparateStoreWatch } from "./separate-store.js";
-import type { CheckpointServiceOptions } from "./service-options.js";
-import { createContext } from "./service-context.js";
-import { BackupJobs } from "./service-jobs.js";
-import { createApi, createUpkeep } from "./service-requests.js";
-import { createDueCheckpoints, startScheduler } from "./service-schedule.js";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { LostWritesWatch } from "./lost-writes/lost-writes-watch.ts";
+import type { GenerationWatch } from "./restoring/generation-watch.ts";
+import type { RunningAgent } from "./running-agent.ts";
+import type { CheckpointScheduler } from "./schedule/scheduler.ts";
+import type { Upkeep } from "./schedule/upkeep.ts";
+import type { SeparateStoreWatch } from "./separate-store.ts";
+import type { CheckpointServiceOptions } from "./service-options.ts";
+import { createContext } from "./service-context.ts";
+import { BackupJobs } from "./service-jobs.ts";
+import { createApi, createUpkeep } from "./service-requests.ts";
+import { createDueCheckpoints, startScheduler } from "./service-schedule.ts";
 import {
   createGenerationWatch,
   createLostWritesWatch,
   createSeparateStoreWatch,
   createShutOutWatch,
-} from "./service-watches.js";
-import type { ShutOutWatch } from "./shut-out-watch.js";
-import type { CheckpointStatus } from "./status.js";
-import type { StoreClock } from "./store-clock.js";
-import type { StoreOwnership } from "./store-ownership.js";
-import type { DueCheckpoints } from "./taking/due-checkpoints.js";
+} from "./service-watches.ts";
+import type { ShutOutWatch } from "./shut-out-watch.ts";
+import type { CheckpointStatus } from "./status.ts";
+import type { StoreClock } from "./store-clock.ts";
+import type { StoreOwnership } from "./store-ownership.ts";
+import type { DueCheckpoints } from "./taking/due-checkpoints.ts";
 
 /**
  * How often `lostWrites` runs. To save requests to the store, it skips an incremental checkpoint that a

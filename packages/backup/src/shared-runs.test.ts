@@ -1,6 +1,6 @@
 /** Callers that arrive during a run share the next one. */
 import { expect, test } from "vitest";
-import { SharedRuns } from "./shared-runs.js";
+import { SharedRuns } from "./shared-runs.ts";
 
 test("callers during a run all get the next run, even if the first one fails", async () => {
   const begun: ((end: string | Error) => void)[] = [];

@@ -14,7 +14,7 @@ import {
 } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase, TOKENS } from "@patina/database";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
-import { revocationTimesByNode, revokedHostsIn } from "./restoring/trust.js";
+import { revocationTimesByNode, revokedHostsIn } from "./restoring/trust.ts";
 
 export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;

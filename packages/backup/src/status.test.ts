@@ -2,8 +2,8 @@
 import { AppError } from "@patina/base";
 import type { CheckpointNote } from "@patina/database";
 import { expect, test } from "vitest";
-import { CheckpointStatus } from "./status.js";
-import { StoreClock } from "./store-clock.js";
+import { CheckpointStatus } from "./status.ts";
+import { StoreClock } from "./store-clock.ts";
 
 const START = Date.UTC(2026, 10, 24, 3);
 const idAt = (atMs: number): string =>

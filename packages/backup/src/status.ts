@@ -8,10 +8,10 @@
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
 import type { CheckpointNote, ReplicatedDatabase } from "@patina/database";
 import type { CheckpointStats } from "@patina/telemetry";
-import { type BacklogOptions, Backlog } from "./backlog.js";
-import { BaseFailures } from "./base-failures.js";
-import { failureReason } from "./failure-reason.js";
-import type { StoreClock } from "./store-clock.js";
+import { type BacklogOptions, Backlog } from "./backlog.ts";
+import { BaseFailures } from "./base-failures.ts";
+import { failureReason } from "./failure-reason.ts";
+import type { StoreClock } from "./store-clock.ts";
 
 export interface CheckpointStatusOptions extends BacklogOptions {
   readonly database: Pick<ReplicatedDatabase, "digest"> & {

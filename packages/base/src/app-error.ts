@@ -2,7 +2,7 @@
  * Defines `AppError`, the error that users of Patina's API and command line see. It has a stable code for clients to
  * match on (see `error-codes.ts`), a message that states the cause, and a hint that says what to do.
  */
-import type { ErrorCode } from "./error-codes.js";
+import type { ErrorCode } from "./error-codes.ts";
 
 export interface AppErrorOptions {
   /** What the reader can do now, as an imperative sentence. */

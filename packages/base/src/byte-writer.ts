@@ -6,8 +6,8 @@
  * Fixed-width numbers are big-endian. Lengths and other integers are LEB128 varints: seven bits per byte, the lowest
  * first, with the top bit (0x80) set if more bytes follow. For example, 300 = 44 + 2 × 128 becomes `0x80 | 44, 2`.
  */
-import { assert } from "./assert.js";
-import { UTF8_UNIT_BYTES_MAX, utf8Write } from "./utf8.js";
+import { assert } from "./assert.ts";
+import { UTF8_UNIT_BYTES_MAX, utf8Write } from "./utf8.ts";
 
 /** Shorter arrays are copied faster byte by byte than with `set`. */
 const SET_BYTES_MIN = 24;

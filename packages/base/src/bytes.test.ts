@@ -1,9 +1,9 @@
 /** Reader and writer: documented encodings, round trips, and safety against malformed bytes. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteWriter } from "./byte-writer.js";
-import { ByteReader, MalformedError } from "./bytes.js";
-import { UTF8_UNIT_BYTES_MAX, utf8Read, utf8Write } from "./utf8.js";
+import { ByteWriter } from "./byte-writer.ts";
+import { ByteReader, MalformedError } from "./bytes.ts";
+import { UTF8_UNIT_BYTES_MAX, utf8Read, utf8Write } from "./utf8.ts";
 
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const bytesOf = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));

@@ -6,8 +6,8 @@
  * The reader checks every length that it reads, and throws `MalformedError` if the length does not fit. Decoders of
  * external input catch that error, and reject the input without changing any state.
  */
-import { VARINT_BYTES_MAX } from "./byte-writer.js";
-import { utf8Read } from "./utf8.js";
+import { VARINT_BYTES_MAX } from "./byte-writer.ts";
+import { utf8Read } from "./utf8.ts";
 
 const HEX = "0123456789abcdef";
 

@@ -7,10 +7,10 @@
  * captured inside the writing transaction, so peers get exactly what was committed. An older change may instead be
  * rebuilt from the current rows.
  */
-import type { Hlc } from "./hlc.js";
-import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.js";
-import type { ByteWriter } from "./byte-writer.js";
-import { type ByteReader, MalformedError } from "./bytes.js";
+import type { Hlc } from "./hlc.ts";
+import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+import { type ByteReader, MalformedError } from "./bytes.ts";
 
 export interface Change {
   readonly origin: OriginId;

@@ -1,16 +1,16 @@
 /** Values, changes, ranges and version vectors: round trips, documented bytes, and refusal of forged ones. */
-import { FUZZ_TEST, searchOf } from "./testing/fuzz.js";
+import { FUZZ_TEST, searchOf } from "./testing/fuzz.ts";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ByteWriter } from "./byte-writer.js";
-import { ByteReader, MalformedError } from "./bytes.js";
-import { type Change, changeBytes, HLC_MAX, readChange, VERSION_MAX, writeChange } from "./change.js";
-import { heldVersions, withVersions, type Holding, holds, NO_HOLDING } from "./holding.js";
-import { readHoldings, readRanges, writeHoldings, writeRanges } from "./holding-codec.js";
-import { holdingsHash } from "./holdings-hash.js";
-import type { OriginId } from "./ids.js";
-import { type Range, Ranges } from "./ranges.js";
-import { readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
+import { ByteWriter } from "./byte-writer.ts";
+import { ByteReader, MalformedError } from "./bytes.ts";
+import { type Change, changeBytes, HLC_MAX, readChange, VERSION_MAX, writeChange } from "./change.ts";
+import { heldVersions, withVersions, type Holding, holds, NO_HOLDING } from "./holding.ts";
+import { readHoldings, readRanges, writeHoldings, writeRanges } from "./holding-codec.ts";
+import { holdingsHash } from "./holdings-hash.ts";
+import type { OriginId } from "./ids.ts";
+import { type Range, Ranges } from "./ranges.ts";
+import { readValue, type SqlValue, valueToJson, writeValue } from "./value.ts";
 
 const hexOf = (writer: ByteWriter): string => Buffer.from(writer.done()).toString("hex");
 const readerOf = (hex: string): ByteReader => new ByteReader(new Uint8Array(Buffer.from(hex, "hex")));

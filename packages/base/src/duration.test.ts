@@ -1,6 +1,6 @@
 /** Every duration that a person or a tool writes goes through this parser. */
 import { expect, test } from "vitest";
-import { durationMs } from "./duration.js";
+import { durationMs } from "./duration.ts";
 
 test.each([
   ["0", 0],

@@ -1,10 +1,10 @@
 /** The table that is kept up always agrees with holdings that are computed anew. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { HeldTable } from "./held-versions.js";
-import { withVersions, type Holding, NO_HOLDING } from "./holding.js";
-import { holdingsHash } from "./holdings-hash.js";
-import { Ranges } from "./ranges.js";
+import { HeldTable } from "./held-versions.ts";
+import { withVersions, type Holding, NO_HOLDING } from "./holding.ts";
+import { holdingsHash } from "./holdings-hash.ts";
+import { Ranges } from "./ranges.ts";
 
 const originOf = (n: number): string => String(n >> 1).repeat(32) + String(n & 1).repeat(16);
 const step = fc.record({ origin: fc.nat(7).map(originOf), version: fc.nat(9), isAsked: fc.boolean() });

@@ -11,9 +11,9 @@
  * - The hash is a sum with one term per origin, in two 32-bit halves that wrap around (`>>> 0`). When it is requested,
  *   the old terms of the changed origins are subtracted, and their new terms are added.
  */
-import { type Holding, type Holdings, NO_HOLDING } from "./holding.js";
-import { formatHashAsHex, holdingHash } from "./holdings-hash.js";
-import { type NodeId, type OriginId, originNode } from "./ids.js";
+import { type Holding, type Holdings, NO_HOLDING } from "./holding.ts";
+import { formatHashAsHex, holdingHash } from "./holdings-hash.ts";
+import { type NodeId, type OriginId, originNode } from "./ids.ts";
 
 /** The read-only view of a `HeldTable`. */
 export interface HeldVersions {

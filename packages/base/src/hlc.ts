@@ -6,7 +6,7 @@
  * See Kulkarni, Demirbas et al., "Logical Physical Clocks and Consistent Snapshots in Globally Distributed Databases",
  * 2014.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 /** `ms << 16 | counter`. Fits SQLite's signed 64-bit integer until the year 6429. */
 export type Hlc = bigint;

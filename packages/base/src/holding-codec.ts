@@ -4,12 +4,12 @@
  * `Heads` are the same without gaps. Every list is written as a count followed by its items. The readers throw
  * `MalformedError` for invalid input.
  */
-import { type ByteWriter } from "./byte-writer.js";
-import { type ByteReader, MalformedError } from "./bytes.js";
-import { VERSION_MAX } from "./change.js";
-import { type Heads, type Holding, type Holdings, NO_HOLDING, withVersions } from "./holding.js";
-import { ORIGIN_ID_LENGTH, type OriginId } from "./ids.js";
-import { type Range, Ranges } from "./ranges.js";
+import { type ByteWriter } from "./byte-writer.ts";
+import { type ByteReader, MalformedError } from "./bytes.ts";
+import { VERSION_MAX } from "./change.ts";
+import { type Heads, type Holding, type Holdings, NO_HOLDING, withVersions } from "./holding.ts";
+import { ORIGIN_ID_LENGTH, type OriginId } from "./ids.ts";
+import { type Range, Ranges } from "./ranges.ts";
 
 export function writeHoldings(writer: ByteWriter, holdings: Holdings): void {
   writer.varint(holdings.size);

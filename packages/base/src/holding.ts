@@ -9,9 +9,9 @@
  *
  * For example, a member that has applied versions 1-4 and 7 has the head 7, the gap 5-6, and the "gapless head" 4.
  */
-import type { Hlc } from "./hlc.js";
-import type { OriginId } from "./ids.js";
-import { Ranges } from "./ranges.js";
+import type { Hlc } from "./hlc.ts";
+import type { OriginId } from "./ids.ts";
+import { Ranges } from "./ranges.ts";
 
 export interface Holding {
   /** The highest version held. */

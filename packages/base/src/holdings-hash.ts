@@ -5,9 +5,9 @@
  * The hash is the sum of one contribution per origin, so a single origin can be updated or left out by subtraction. It
  * is computed in two 32-bit halves, `high` and `low`, each of which wraps around (`>>> 0`).
  */
-import { hash32 } from "./hash.js";
-import type { Holding, Holdings } from "./holding.js";
-import type { OriginId } from "./ids.js";
+import { hash32 } from "./hash.ts";
+import type { Holding, Holdings } from "./holding.ts";
+import type { OriginId } from "./ids.ts";
 
 /**
  * Returns a 64-bit hash of the holdings as 16 hex digits, independent of the order of the origins. A collision makes

@@ -5,8 +5,8 @@
  * Together, the two ids form an origin, under which the database numbers its transactions (its versions). Because a
  * restore creates a new origin, no origin issues the same version number twice.
  */
-import { assert } from "./assert.js";
-import { hash32 } from "./hash.js";
+import { assert } from "./assert.ts";
+import { hash32 } from "./hash.ts";
 
 /** 128 bits as 32 lower-case hex digits. */
 export type NodeId = string;

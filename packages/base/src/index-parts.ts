@@ -9,7 +9,7 @@
  * Publishers and routers must compute the same numbers even if they run different releases, so any change to the
  * calculation needs a new API route.
  */
-import { hash32 } from "./hash.js";
+import { hash32 } from "./hash.ts";
 
 /** The maximum number of parts. Their checksums take 32 kB as JSON. */
 export const INDEX_PARTS_MAX = 2048;

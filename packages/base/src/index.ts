@@ -3,18 +3,18 @@
  * binary formats and a seeded random number generator. It must not do I/O, read a clock or import another package,
  * because the simulator and the dashboard use it too.
  */
-export { APP_PATTERN, matchesApp } from "./app-patterns.js";
-export { AppError, asAppError, messageOf } from "./app-error.js";
-export { type ErrorCode, ERRORS, EXIT } from "./error-codes.js";
-export { assert, must, unreachable } from "./assert.js";
-export { ByteWriter } from "./byte-writer.js";
-export { ByteReader, MalformedError } from "./bytes.js";
-export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, writeChange } from "./change.js";
-export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.js";
-export { hash32, rendezvous } from "./hash.js";
-export { HeldTable, type HeldVersions } from "./held-versions.js";
-export { amongParts, INDEX_PARTS_MAX, type IndexParts, isPartCount, partOf, PartSums } from "./index-parts.js";
-export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
+export { APP_PATTERN, matchesApp } from "./app-patterns.ts";
+export { AppError, asAppError, messageOf } from "./app-error.ts";
+export { type ErrorCode, ERRORS, EXIT } from "./error-codes.ts";
+export { assert, must, unreachable } from "./assert.ts";
+export { ByteWriter } from "./byte-writer.ts";
+export { ByteReader, MalformedError } from "./bytes.ts";
+export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, writeChange } from "./change.ts";
+export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.ts";
+export { hash32, rendezvous } from "./hash.ts";
+export { HeldTable, type HeldVersions } from "./held-versions.ts";
+export { amongParts, INDEX_PARTS_MAX, type IndexParts, isPartCount, partOf, PartSums } from "./index-parts.ts";
+export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.ts";
 export {
   gaplessHead,
   heldVersions,
@@ -31,7 +31,7 @@ export {
   holds,
   holdsUpTo,
   NO_HOLDING,
-} from "./holding.js";
+} from "./holding.ts";
 export {
   truncateToMaxGaps,
   parseHoldings,
@@ -41,8 +41,8 @@ export {
   writeHeads,
   writeHoldings,
   writeRanges,
-} from "./holding-codec.js";
-export { holdingsHash } from "./holdings-hash.js";
+} from "./holding-codec.ts";
+export { holdingsHash } from "./holdings-hash.ts";
 export {
   type ClusterId,
   clusterTag,
@@ -55,17 +55,17 @@ export {
   type OriginId,
   ORIGIN_ID_LENGTH,
   sameCluster,
-} from "./ids.js";
-export type { Now } from "./now.js";
-export type { HandoverStamp, ContestedRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
-export { type TextPosition, textPositionOf } from "./text-position.js";
-export { printable, printableJson, printableLines, quoted, shortened } from "./printable.js";
-export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
-export { type Range, Ranges } from "./ranges.js";
-export { Rng } from "./rng.js";
-export { FairShares } from "./shares.js";
-export { compareStamps, type Stamp } from "./stamp.js";
-export { sizeOfValue, readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
+} from "./ids.ts";
+export type { Now } from "./now.ts";
+export type { HandoverStamp, ContestedRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.ts";
+export { type TextPosition, textPositionOf } from "./text-position.ts";
+export { printable, printableJson, printableLines, quoted, shortened } from "./printable.ts";
+export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.ts";
+export { type Range, Ranges } from "./ranges.ts";
+export { Rng } from "./rng.ts";
+export { FairShares } from "./shares.ts";
+export { compareStamps, type Stamp } from "./stamp.ts";
+export { sizeOfValue, readValue, type SqlValue, valueToJson, writeValue } from "./value.ts";
 export type {
   ApplyOutcome,
   ChangedRow,
@@ -76,11 +76,11 @@ export type {
   Statement,
   Write,
   WriteOutcome,
-} from "./write.js";
-export { durationMs } from "./duration.js";
-export { type ParsedTime, readTime, TIME_FORMS } from "./read-time.js";
-export { type ClockFault, type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.js";
-export { coordinatorAmong, coordinatorOf, isMajority, isMinority, isUpFor, type MemberState } from "./liveness.js";
+} from "./write.ts";
+export { durationMs } from "./duration.ts";
+export { type ParsedTime, readTime, TIME_FORMS } from "./read-time.ts";
+export { type ClockFault, type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.ts";
+export { coordinatorAmong, coordinatorOf, isMajority, isMinority, isUpFor, type MemberState } from "./liveness.ts";
 export {
   CURRENT_REPLICA,
   type ObstacleTo,
@@ -88,4 +88,4 @@ export {
   type ReplicaState,
   replicaStateOf,
   signalsOf,
-} from "./replica-state.js";
+} from "./replica-state.ts";

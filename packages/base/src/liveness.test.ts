@@ -1,6 +1,6 @@
 /** Which member states count as up for each purpose, and who coordinates. */
 import { expect, test } from "vitest";
-import { coordinatorOf, isUpFor } from "./liveness.js";
+import { coordinatorOf, isUpFor } from "./liveness.ts";
 
 const STATES = ["alive", "suspect", "dead", "left"] as const;
 

@@ -4,7 +4,7 @@
  * `suspect`: it should get no new work, but it is probably still running, so its rows must not be deleted. Callers name
  * their purpose here instead of comparing states themselves.
  */
-import type { NodeId } from "./ids.js";
+import type { NodeId } from "./ids.ts";
 
 export type MemberState = "alive" | "suspect" | "dead" | "left";
 

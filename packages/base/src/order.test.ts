@@ -1,11 +1,11 @@
 /** Clocks only move forward, stamps have a total order, and random numbers follow from their seed. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { hash32, rendezvous } from "./hash.js";
-import { HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
-import { clusterTag, isNodeId, originId, originNode, sameCluster } from "./ids.js";
-import { Rng } from "./rng.js";
-import { compareStamps, type Stamp } from "./stamp.js";
+import { hash32, rendezvous } from "./hash.ts";
+import { HlcClock, hlcFromMs, hlcToMs } from "./hlc.ts";
+import { clusterTag, isNodeId, originId, originNode, sameCluster } from "./ids.ts";
+import { Rng } from "./rng.ts";
+import { compareStamps, type Stamp } from "./stamp.ts";
 
 describe("hybrid logical clock", () => {
   test("every timestamp is later than all issued or observed ones, whatever the wall clock does", async () => {

@@ -6,9 +6,9 @@
  * The new owner's state therefore wins against anything that the old owner still writes. That state also carries a
  * hand-over timestamp, which shows which of the old owner's writes the new owner had seen.
  */
-import type { OriginId } from "./ids.js";
-import type { Stamp } from "./stamp.js";
-import type { SqlValue } from "./value.js";
+import type { OriginId } from "./ids.ts";
+import type { Stamp } from "./stamp.ts";
+import type { SqlValue } from "./value.ts";
 
 /**
  * The timestamp of the old owner's last write that the new owner had seen when it took the row. If the old owner made a

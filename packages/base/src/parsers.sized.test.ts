@@ -1,9 +1,9 @@
 /** The parsers of numbers and durations survive any input. */
 import { expect, test } from "vitest";
-import { exactInteger, exactReal, plainNumber } from "./decimal.js";
-import { durationMs } from "./duration.js";
-import { fuzz, FUZZ_TEST, type Parser } from "./testing/fuzz.js";
-import { sized } from "./testing/sized.js";
+import { exactInteger, exactReal, plainNumber } from "./decimal.ts";
+import { durationMs } from "./duration.ts";
+import { fuzz, FUZZ_TEST, type Parser } from "./testing/fuzz.ts";
+import { sized } from "./testing/sized.ts";
 
 const PARSERS: readonly Parser[] = [
   {

@@ -1,7 +1,7 @@
 /** Ranges behave like a plain set of integers. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Range, Ranges } from "./ranges.js";
+import { type Range, Ranges } from "./ranges.ts";
 
 const MAX = 60;
 const spans = fc.array(

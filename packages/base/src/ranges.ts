@@ -2,7 +2,7 @@
  * An immutable set of positive integers, stored as sorted, disjoint, inclusive ranges (spans). Replication uses it for
  * sets of transaction numbers, such as those that a replica is missing or requests from a peer.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 export type Range = readonly [low: number, high: number];
 

@@ -1,6 +1,6 @@
 /** Times as people type them, for a writer in Berlin. */
 import { expect, test } from "vitest";
-import { readTime } from "./read-time.js";
+import { readTime } from "./read-time.ts";
 
 const nowMs = Date.parse("2026-12-28T09:30:00Z");
 const isSummer = (atMs: number): boolean =>

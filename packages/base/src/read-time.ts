@@ -2,9 +2,9 @@
  * Parses a point in time as people type it: a relative time such as `10 minutes ago`, a time of day, a date, or a Unix
  * timestamp. Every command and API route that takes a time uses this parser, so all accept the same forms.
  */
-import { AppError } from "./app-error.js";
-import { durationMs } from "./duration.js";
-import { DAY_MS, parseTimeOfDay } from "./time-of-day.js";
+import { AppError } from "./app-error.ts";
+import { durationMs } from "./duration.ts";
+import { DAY_MS, parseTimeOfDay } from "./time-of-day.ts";
 
 export interface TimeContext {
   readonly nowMs: number;

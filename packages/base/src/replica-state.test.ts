@@ -1,6 +1,6 @@
 /** What a replica may do, for every combination of its signals. */
 import { expect, test } from "vitest";
-import { CURRENT_REPLICA, FORBIDDEN_WHILE, type ReplicaState, replicaStateOf, signalsOf } from "./replica-state.js";
+import { CURRENT_REPLICA, FORBIDDEN_WHILE, type ReplicaState, replicaStateOf, signalsOf } from "./replica-state.ts";
 
 const FACTS = [
   "synced",

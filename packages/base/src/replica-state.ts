@@ -3,8 +3,8 @@
  * signals. `CONDITIONS` names what the signals mean, and `FORBIDDEN_WHILE` says what a replica may not do in each
  * condition. Callers name their action instead of combining signals, so that a new condition reaches all of them.
  */
-import type { NodeId } from "./ids.js";
-import { coordinatorOf, type MemberState } from "./liveness.js";
+import type { NodeId } from "./ids.ts";
+import { coordinatorOf, type MemberState } from "./liveness.ts";
 
 /** Each signal is a function, so that a lookup pays only for the few that its question depends on. */
 export interface ReplicaSignals {

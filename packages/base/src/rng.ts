@@ -3,7 +3,7 @@
  * whole simulation can be replayed from its seed. The algorithm is sfc32 (Chris Doty-Humphrey, PractRand), seeded
  * through splitmix32.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 export class Rng {
   #a: number;

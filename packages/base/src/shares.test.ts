@@ -1,6 +1,6 @@
 /** Who gives way in a full budget. */
 import { expect, test } from "vitest";
-import { FairShares } from "./shares.js";
+import { FairShares } from "./shares.ts";
 
 function filledBy(share: string, ...items: number[]): FairShares<number> {
   const shares = new FairShares<number>();

@@ -4,8 +4,8 @@
  * transaction's number there (`version`), so two different states never tie. Merging takes the maximum, which makes
  * each table a state-based CRDT.
  */
-import type { Hlc } from "./hlc.js";
-import type { OriginId } from "./ids.js";
+import type { Hlc } from "./hlc.ts";
+import type { OriginId } from "./ids.ts";
 
 export interface Stamp {
   /**

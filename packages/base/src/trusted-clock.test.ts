@@ -1,6 +1,6 @@
 /** Which time an agent believes. The right time is 0 here, and all clocks are given in hours. */
 import { expect, test } from "vitest";
-import { type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.js";
+import { type ClockReport, TrustedClock, safeWallMsOf } from "./trusted-clock.ts";
 
 const HOUR_MS = 3_600_000;
 const at = (hours: number) => ({ monotonicMs: 0, wallMs: hours * HOUR_MS });

@@ -10,8 +10,8 @@
  * Every clock and time is stored as its offset from this process's monotonic clock, because an offset stays constant as
  * time passes. The jump above raises the host's offset by an hour.
  */
-import { isMajority } from "./liveness.js";
-import type { Now } from "./now.js";
+import { isMajority } from "./liveness.ts";
+import type { Now } from "./now.ts";
 
 /** A member's response when it is asked for the time. */
 export interface ClockReport {

@@ -3,8 +3,8 @@
  * `bigint` and reals are `number`, so that 1 and 1.0 stay distinct and 64-bit integers stay exact. This matters because
  * equal tables must have identical bytes on every node.
  */
-import type { ByteWriter } from "./byte-writer.js";
-import { type ByteReader, MalformedError } from "./bytes.js";
+import type { ByteWriter } from "./byte-writer.ts";
+import { type ByteReader, MalformedError } from "./bytes.ts";
 
 export type SqlValue = null | bigint | number | string | Uint8Array;
 

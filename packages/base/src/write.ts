@@ -3,13 +3,13 @@
  * them, so they are defined here. A transaction that changes rows gets a sequence number (its version) and produces a
  * `Change`, which is replicated to the other agents.
  */
-import type { AppError } from "./app-error.js";
-import type { Change } from "./change.js";
-import type { Hlc } from "./hlc.js";
-import type { OriginId } from "./ids.js";
-import type { Handoff, OwnershipConflict } from "./ownership.js";
-import type { Ranges } from "./ranges.js";
-import type { SqlValue } from "./value.js";
+import type { AppError } from "./app-error.ts";
+import type { Change } from "./change.ts";
+import type { Hlc } from "./hlc.ts";
+import type { OriginId } from "./ids.ts";
+import type { Handoff, OwnershipConflict } from "./ownership.ts";
+import type { Ranges } from "./ranges.ts";
+import type { SqlValue } from "./value.ts";
 
 export interface Statement {
   readonly sql: string;

@@ -2,7 +2,7 @@
  * Wraps an object store so that every write and deletion needs permission, while reads pass straight through. Agents
  * and commands use the wrapper to avoid changing a store that belongs to another fleet.
  */
-import type { ObjectStore } from "./object-store.js";
+import type { ObjectStore } from "./object-store.ts";
 
 /** `permit` runs before each write or deletion, and throws to reject it. */
 export function guardWrites(objects: ObjectStore, permit: () => Promise<void>): ObjectStore {

@@ -17,38 +17,38 @@
  *   proof/            records successful test restores
  *   moving/           copies checkpoints to another store, and marks the old store as moved
  */
-export { isSharedWithGroup } from "./file/access.js";
-export { FileObjectStore } from "./file/file-object-store.js";
-export { shareDirectory, type ShareReport } from "./file/share-directory.js";
-export { markDamaged } from "./gc/damage-marks.js";
-export { prune, type PruneReport } from "./gc/prune.js";
-export { isFutureDated, newestUnlessFutureDated } from "./manifest/future-dated.js";
-export { readManifest, timeOf } from "./manifest/catalog.js";
-export { listCheckpoints } from "./manifest/list-checkpoints.js";
-export { readChain } from "./manifest/read-chain.js";
-export { type Branches, type Chain, ChainSearch } from "./manifest/chain-search.js";
-export type { Damaged } from "./manifest/known-damage.js";
-export { damagedCheckpoint, attributeDamageTo, type Finding } from "./manifest/damage.js";
-export { isDamage, isLocked, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.js";
-export type { Examination, Probe } from "./doctor/examination.js";
-export { type FleetStore, OTHER_STORES_MAX, untestedAccess } from "./doctor/access-verdict.js";
-export { ACCESS_REQUEST_MS, probeAccess } from "./doctor/probe-access.js";
-export { examineStore } from "./doctor/examine-store.js";
-export { findSettings } from "./doctor/find-settings.js";
-export { withManifestCache } from "./manifest/manifest-cache.js";
-export { type GenerationRecord, readGeneration } from "./manifest/generation-record.js";
+export { isSharedWithGroup } from "./file/access.ts";
+export { FileObjectStore } from "./file/file-object-store.ts";
+export { shareDirectory, type ShareReport } from "./file/share-directory.ts";
+export { markDamaged } from "./gc/damage-marks.ts";
+export { prune, type PruneReport } from "./gc/prune.ts";
+export { isFutureDated, newestUnlessFutureDated } from "./manifest/future-dated.ts";
+export { readManifest, timeOf } from "./manifest/catalog.ts";
+export { listCheckpoints } from "./manifest/list-checkpoints.ts";
+export { readChain } from "./manifest/read-chain.ts";
+export { type Branches, type Chain, ChainSearch } from "./manifest/chain-search.ts";
+export type { Damaged } from "./manifest/known-damage.ts";
+export { damagedCheckpoint, attributeDamageTo, type Finding } from "./manifest/damage.ts";
+export { isDamage, isLocked, isOutage, isUnreadable, isWrongStore, isWorthWaitingFor } from "./store-failure.ts";
+export type { Examination, Probe } from "./doctor/examination.ts";
+export { type FleetStore, OTHER_STORES_MAX, untestedAccess } from "./doctor/access-verdict.ts";
+export { ACCESS_REQUEST_MS, probeAccess } from "./doctor/probe-access.ts";
+export { examineStore } from "./doctor/examine-store.ts";
+export { findSettings } from "./doctor/find-settings.ts";
+export { withManifestCache } from "./manifest/manifest-cache.ts";
+export { type GenerationRecord, readGeneration } from "./manifest/generation-record.ts";
 export {
   initialCheckpointOf,
   readLatestGenerationRecord,
   openGeneration,
   highestRecordedGeneration,
-} from "./manifest/generation.js";
+} from "./manifest/generation.ts";
 export {
   currentGenerationIfNewer,
   findNewerGeneration,
   highestGenerationInUse,
   type CurrentGeneration,
-} from "./manifest/current-generation.js";
+} from "./manifest/current-generation.ts";
 export {
   clusterOfKey,
   finishedKey,
@@ -62,34 +62,34 @@ export {
   partsOfId,
   probeKey,
   type Work,
-} from "./manifest/keys.js";
-export { DEFAULT_LIMITS } from "./limits.js";
-export { manifestHoldings } from "./manifest/holdings-text.js";
-export { type CheckpointFacts, chunkKeyOf, type Manifest, parseManifest } from "./manifest/manifest.js";
-export { MemoryObjectStore } from "./memory/memory-object-store.js";
-export type { ObjectStore } from "./object-store.js";
+} from "./manifest/keys.ts";
+export { DEFAULT_LIMITS } from "./limits.ts";
+export { manifestHoldings } from "./manifest/holdings-text.ts";
+export { type CheckpointFacts, chunkKeyOf, type Manifest, parseManifest } from "./manifest/manifest.ts";
+export { MemoryObjectStore } from "./memory/memory-object-store.ts";
+export type { ObjectStore } from "./object-store.ts";
 export {
   type CheckpointStore,
   directoryOf,
   openCheckpointStore,
   openKeyRecords,
   openObjectStore,
-} from "./open-object-store.js";
-export { type Proof, readProofs, recordProof } from "./proof/proof.js";
-export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
-export type { OnProgress, Progress } from "./progress.js";
-export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.js";
-export { assertDiskSpace, COMMAND_DIR_PREFIX } from "./restoring/disk-space.js";
+} from "./open-object-store.ts";
+export { type Proof, readProofs, recordProof } from "./proof/proof.ts";
+export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.ts";
+export type { OnProgress, Progress } from "./progress.ts";
+export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.ts";
+export { assertDiskSpace, COMMAND_DIR_PREFIX } from "./restoring/disk-space.ts";
 export {
   assertRoomToRestore,
   downloadAhead,
   finishInterruptedRestore,
   quarantineDataDir,
   restoreDataDir,
-} from "./restoring/restore.js";
-export { claimPeriod } from "./schedule/claim.js";
-export { DEFAULT_SCHEDULE, type Due, checkpointDueAt, type ScheduleConfig } from "./schedule/due.js";
-export { countMembersAhead } from "./schedule/turn.js";
+} from "./restoring/restore.ts";
+export { claimPeriod } from "./schedule/claim.ts";
+export { DEFAULT_SCHEDULE, type Due, checkpointDueAt, type ScheduleConfig } from "./schedule/due.ts";
+export { countMembersAhead } from "./schedule/turn.ts";
 export {
   KEY_FILE_NAME,
   keyFileNameOf,
@@ -99,11 +99,11 @@ export {
   readKeyRing,
   textOfKeyRing,
   withNewKey,
-} from "./sealing/key-ring.js";
-export { keyCopiesIn } from "./sealing/key-copies.js";
-export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/key-rotation.js";
-export { loadStoreKey } from "./sealing/store-key.js";
-export { KEY_COPIES } from "./sealing/stored-key-records.js";
+} from "./sealing/key-ring.ts";
+export { keyCopiesIn } from "./sealing/key-copies.ts";
+export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/key-rotation.ts";
+export { loadStoreKey } from "./sealing/store-key.ts";
+export { KEY_COPIES } from "./sealing/stored-key-records.ts";
 export {
   type IncomingMove,
   readIncomingMove,
@@ -113,31 +113,31 @@ export {
   movedError,
   recordIncomingMove,
   unfinishedMoveError,
-} from "./moving/move-records.js";
-export { type Copied, StoreCopy } from "./moving/store-copy.js";
-export { hasCheckpoints, listAllCheckpoints } from "./manifest/whole-store.js";
-export { packInCallingThread, unpackInCallingThread } from "./taking/chunk-codec.js";
-export { takeCheckpoint } from "./taking/take.js";
-export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";
-export { accessPolicy, STORE_ROLES, type StoreRole } from "./s3/access-policy.js";
-export { ignoredProxyWarning } from "./s3/ignored-proxy.js";
-export type { S3Credentials } from "./s3/s3-client.js";
-export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.js";
-export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
-export { type CatalogEntry, tryReadManifest } from "./manifest/branches.js";
-export { hasAllWritesOf, tipsOf } from "./manifest/version-vectors.js";
-export { readNewestManifests } from "./manifest/newest-checkpoints.js";
-export { backUpAndRecreateRecords, type KeptRecords } from "./manifest/keep-records.js";
-export { readSpare } from "./manifest/spare.js";
-export { writeWaitingReason, readWaitingReason, WAITING_PERIOD_MS } from "./manifest/waiting.js";
-export { hasRevocationNotice, postRevocationNotices } from "./manifest/revocation-notices.js";
-export { authoritiesOf } from "./manifest/owner-records.js";
+} from "./moving/move-records.ts";
+export { type Copied, StoreCopy } from "./moving/store-copy.ts";
+export { hasCheckpoints, listAllCheckpoints } from "./manifest/whole-store.ts";
+export { packInCallingThread, unpackInCallingThread } from "./taking/chunk-codec.ts";
+export { takeCheckpoint } from "./taking/take.ts";
+export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.ts";
+export { accessPolicy, STORE_ROLES, type StoreRole } from "./s3/access-policy.ts";
+export { ignoredProxyWarning } from "./s3/ignored-proxy.ts";
+export type { S3Credentials } from "./s3/s3-client.ts";
+export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.ts";
+export { UPLOAD_MS_MAX } from "./gc/gc-timing.ts";
+export { type CatalogEntry, tryReadManifest } from "./manifest/branches.ts";
+export { hasAllWritesOf, tipsOf } from "./manifest/version-vectors.ts";
+export { readNewestManifests } from "./manifest/newest-checkpoints.ts";
+export { backUpAndRecreateRecords, type KeptRecords } from "./manifest/keep-records.ts";
+export { readSpare } from "./manifest/spare.ts";
+export { writeWaitingReason, readWaitingReason, WAITING_PERIOD_MS } from "./manifest/waiting.ts";
+export { hasRevocationNotice, postRevocationNotices } from "./manifest/revocation-notices.ts";
+export { authoritiesOf } from "./manifest/owner-records.ts";
 export {
   checkOwnership,
   type Claimant,
   claimStore,
   foreignStoreError,
   type OwnershipVerdict,
-} from "./manifest/owner.js";
-export { guardWrites } from "./guarded-object-store.js";
-export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.js";
+} from "./manifest/owner.ts";
+export { guardWrites } from "./guarded-object-store.ts";
+export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.ts";

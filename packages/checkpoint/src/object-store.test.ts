@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { examineStore } from "./doctor/examine-store.js";
-import { FileObjectStore } from "./file/file-object-store.js";
-import { MemoryObjectStore } from "./memory/memory-object-store.js";
-import type { ObjectStore } from "./object-store.js";
-import { openObjectStore } from "./open-object-store.js";
-import { OBJECT_STORE_CASES } from "./testing/object-store-suite.js";
+import { examineStore } from "./doctor/examine-store.ts";
+import { FileObjectStore } from "./file/file-object-store.ts";
+import { MemoryObjectStore } from "./memory/memory-object-store.ts";
+import type { ObjectStore } from "./object-store.ts";
+import { openObjectStore } from "./open-object-store.ts";
+import { OBJECT_STORE_CASES } from "./testing/object-store-suite.ts";
 
 let scratch = "";
 beforeAll(async () => void (scratch = await mkdtemp(join(tmpdir(), "patina-objects-"))));

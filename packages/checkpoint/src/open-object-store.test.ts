@@ -1,6 +1,6 @@
 /** A store's URL means what it says. Opening one makes no request. */
 import { expect, test } from "vitest";
-import { openObjectStore } from "./open-object-store.js";
+import { openObjectStore } from "./open-object-store.ts";
 
 test.each([
   [

@@ -5,19 +5,19 @@
  */
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { AppError, messageOf } from "@patina/base";
-import { FileObjectStore } from "./file/file-object-store.js";
-import { namedMemoryObjectStore } from "./memory/memory-object-store.js";
-import { MoveCheckingObjectStore } from "./moving/move-checking-object-store.js";
-import type { ObjectStore } from "./object-store.js";
-import type { CreateOnlyCheck } from "./s3/create-only-check.js";
-import type { S3Limits } from "./s3/s3-limits.js";
-import { S3ObjectStore, type S3Options } from "./s3/s3-object-store.js";
-import { parseS3Url } from "./s3/s3-url.js";
-import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.js";
-import { SealedObjectStore } from "./sealing/sealed-object-store.js";
-import type { KeptKey } from "./sealing/key-copies.js";
-import { isFirstKeyRecord } from "./sealing/stored-key-records.js";
-import { UnsealedObjectStore } from "./sealing/unsealed-object-store.js";
+import { FileObjectStore } from "./file/file-object-store.ts";
+import { namedMemoryObjectStore } from "./memory/memory-object-store.ts";
+import { MoveCheckingObjectStore } from "./moving/move-checking-object-store.ts";
+import type { ObjectStore } from "./object-store.ts";
+import type { CreateOnlyCheck } from "./s3/create-only-check.ts";
+import type { S3Limits } from "./s3/s3-limits.ts";
+import { S3ObjectStore, type S3Options } from "./s3/s3-object-store.ts";
+import { parseS3Url } from "./s3/s3-url.ts";
+import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.ts";
+import { SealedObjectStore } from "./sealing/sealed-object-store.ts";
+import type { KeptKey } from "./sealing/key-copies.ts";
+import { isFirstKeyRecord } from "./sealing/stored-key-records.ts";
+import { UnsealedObjectStore } from "./sealing/unsealed-object-store.ts";
 
 const HINT = "Use s3://bucket/prefix, file:///absolute/directory, or memory:name for a store in this process's memory.";
 

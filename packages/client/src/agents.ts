@@ -3,8 +3,8 @@
  * request to one of them. An agent that fails moves to the end. There are two orders: reads and writes of rows stay
  * with the agent that last worked, while app lookups return to a preferred agent once it has recovered.
  */
-import type { Fetch } from "./trusting-fetch.js";
-import { jsonOf } from "./values.js";
+import type { Fetch } from "./trusting-fetch.ts";
+import { jsonOf } from "./values.ts";
 
 /** An HTTP request that can be sent to any agent. */
 export interface Ask {

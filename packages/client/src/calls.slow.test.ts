@@ -6,8 +6,8 @@ import { rootCertificates } from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { followApp } from "./followed-app.js";
-import { connect, withOptions } from "./patina.js";
+import { followApp } from "./followed-app.ts";
+import { connect, withOptions } from "./patina.ts";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;

@@ -2,7 +2,7 @@
  * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
  * deadline passes. An agent that fails is demoted, which means that later calls ask it last.
  */
-import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.js";
+import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.ts";
 import {
   errorIn,
   type Failure,
@@ -14,9 +14,9 @@ import {
   unanswered,
   webPageAt,
   writeError,
-} from "./failure.js";
-import { PatinaError } from "./patina-error.js";
-import { LinkedController } from "./signals.js";
+} from "./failure.ts";
+import { PatinaError } from "./patina-error.ts";
+import { LinkedController } from "./signals.ts";
 
 export interface Caller {
   readonly agents: Agents;

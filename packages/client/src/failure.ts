@@ -8,7 +8,7 @@
  *
  * An error with the code `http` stands for a response that came from something other than an agent, such as a proxy.
  */
-import { errorOf, PatinaError } from "./patina-error.js";
+import { errorOf, PatinaError } from "./patina-error.ts";
 
 /**
  * An agent returns these errors before it runs anything. It returns `agent-unreachable` itself once its host has been

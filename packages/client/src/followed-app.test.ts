@@ -1,11 +1,11 @@
 /** Which agent a followed app listens to, and the age that it reports. The agents are scripted, and the clock is simulated. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { followApp, type LiveApp } from "./followed-app.js";
-import { Transit, UNREPORTED_MS } from "./list-age.js";
-import { connect } from "./patina.js";
-import type { Placement } from "./placement.js";
-import { AVOID_SLOW_FOR_MS, SEARCH_EVERY_MAX_MS } from "./scout.js";
-import { KEEP_NEWER_MS } from "./watching.js";
+import { followApp, type LiveApp } from "./followed-app.ts";
+import { Transit, UNREPORTED_MS } from "./list-age.ts";
+import { connect } from "./patina.ts";
+import type { Placement } from "./placement.ts";
+import { AVOID_SLOW_FOR_MS, SEARCH_EVERY_MAX_MS } from "./scout.ts";
+import { KEEP_NEWER_MS } from "./watching.ts";
 
 const KEEP_ALIVE_MS = 4000;
 const NO_ROUTER = "(all others)";

@@ -3,17 +3,17 @@
  * the app's endpoint list up to date through a watch in the background, so that `pick` can choose a machine for each
  * request without contacting an agent.
  */
-import type { ClientSettings } from "./calls.js";
-import { estimatedAgeMs, ListAge } from "./list-age.js";
-import { type Patina, type Schema, settingsOf } from "./patina.js";
-import { PatinaError } from "./patina-error.js";
-import { Picker } from "./picking.js";
-import type { Endpoint, Placement } from "./placement.js";
-import type { WatchOptions } from "./resolving.js";
-import { LinkedController, pause } from "./signals.js";
-import { RETRY_MAX_MS } from "./streams.js";
-import { warnOfRetries } from "./warnings.js";
-import { AGE } from "./watching.js";
+import type { ClientSettings } from "./calls.ts";
+import { estimatedAgeMs, ListAge } from "./list-age.ts";
+import { type Patina, type Schema, settingsOf } from "./patina.ts";
+import { PatinaError } from "./patina-error.ts";
+import { Picker } from "./picking.ts";
+import type { Endpoint, Placement } from "./placement.ts";
+import type { WatchOptions } from "./resolving.ts";
+import { LinkedController, pause } from "./signals.ts";
+import { RETRY_MAX_MS } from "./streams.ts";
+import { warnOfRetries } from "./warnings.ts";
+import { AGE } from "./watching.ts";
 
 export interface FollowedApp {
   /** The latest endpoint list. It is kept while no agent is reachable, or none can tell where the app runs. */

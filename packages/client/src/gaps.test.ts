@@ -1,6 +1,6 @@
 /** When a client returns to the agent that was named first. */
 import { expect, test } from "vitest";
-import { isNoWorse, type Listing } from "./gaps.js";
+import { isNoWorse, type Listing } from "./gaps.ts";
 
 const without = (...regions: string[]): Listing => ({
   endpoints: [],

@@ -5,7 +5,7 @@
  * Lists are compared first by their _gaps_, and then by their age. A gap is a string for something that a list lacks:
  * the name of a missing or stale region, such as "fra", or one of the three constants below.
  */
-import type { EndpointList, PlacedRegion, Placement } from "./placement.js";
+import type { EndpointList, PlacedRegion, Placement } from "./placement.ts";
 
 /** An app's endpoint list, from a watch or from a response of `/endpoints`. Only a watch's list has `regions`. */
 export type Listing = Partial<

@@ -8,8 +8,8 @@
  * The client fails over between agents, and chooses a machine for each request. The package is published, so it must
  * not import other packages, or remove anything that a release has exported.
  */
-export { followApp, type FollowedApp, type LiveApp } from "./followed-app.js";
-export { holdLease, type Lease, type LeaseOptions } from "./lease.js";
+export { followApp, type FollowedApp, type LiveApp } from "./followed-app.ts";
+export { holdLease, type Lease, type LeaseOptions } from "./lease.ts";
 export {
   type CallOptions,
   type Client,
@@ -18,9 +18,9 @@ export {
   type Patina,
   type Table,
   withOptions,
-} from "./patina.js";
-export { PatinaError } from "./patina-error.js";
-export type { Endpoint, EndpointList, Placement, PlacedRegion } from "./placement.js";
-export type { EndpointsOptions, ResolveOptions, WatchOptions } from "./resolving.js";
-export { sql, transact, type Transaction } from "./transactions.js";
-export type { Statement } from "./values.js";
+} from "./patina.ts";
+export { PatinaError } from "./patina-error.ts";
+export type { Endpoint, EndpointList, Placement, PlacedRegion } from "./placement.ts";
+export type { EndpointsOptions, ResolveOptions, WatchOptions } from "./resolving.ts";
+export { sql, transact, type Transaction } from "./transactions.ts";
+export type { Statement } from "./values.ts";

@@ -3,11 +3,11 @@
  * agent for as long as the scheduler runs. If the scheduler dies, the lease expires and its machines count as
  * unhealthy, because nothing is keeping their rows up to date.
  */
-import { call, type Caller, type ClientSettings } from "./calls.js";
-import { type Patina, type Schema, settingsOf } from "./patina.js";
-import { PatinaError } from "./patina-error.js";
-import { LinkedController } from "./signals.js";
-import { warn } from "./warnings.js";
+import { call, type Caller, type ClientSettings } from "./calls.ts";
+import { type Patina, type Schema, settingsOf } from "./patina.ts";
+import { PatinaError } from "./patina-error.ts";
+import { LinkedController } from "./signals.ts";
+import { warn } from "./warnings.ts";
 
 export interface Lease {
   /** The worker whose agent keeps the lease. */

@@ -6,7 +6,7 @@
  * 2. The time that this line spent in the network, such as 50 ms, which `Transit` estimates.
  * 3. The time since the line arrived, which `ListAge` adds. A second later, the list is at most 1250 ms old.
  */
-import type { Placement } from "./placement.js";
+import type { Placement } from "./placement.ts";
 
 /** The line that an agent sends after each change and as a keep-alive, if a watch asks for ages. */
 interface AgeLine {

@@ -3,12 +3,12 @@
  * creates a subscription at an agent, which streams the rows and then numbered changes. After a disconnect, the query
  * resumes from the last change, or starts over if the agent does not know the subscription.
  */
-import type { Ask } from "./agents.js";
-import type { ClientSettings } from "./calls.js";
-import { PatinaError } from "./patina-error.js";
-import { caughtUpHeaders, objectOf } from "./reading.js";
-import { follow, type Stream } from "./streams.js";
-import type { Statement } from "./values.js";
+import type { Ask } from "./agents.ts";
+import type { ClientSettings } from "./calls.ts";
+import { PatinaError } from "./patina-error.ts";
+import { caughtUpHeaders, objectOf } from "./reading.ts";
+import { follow, type Stream } from "./streams.ts";
+import type { Statement } from "./values.ts";
 
 type Cells = readonly unknown[];
 

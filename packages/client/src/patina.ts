@@ -3,18 +3,18 @@
  * that resolves and watches apps, runs SQL queries and live queries, and writes rows. The client fails over between the
  * agents by itself.
  */
-import { Agents } from "./agents.js";
-import { call, type ClientSettings } from "./calls.js";
-import { live } from "./live-query.js";
-import { PatinaError } from "./patina-error.js";
-import type { EndpointList, Placement } from "./placement.js";
-import { getRow, query } from "./reading.js";
-import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.js";
-import { LinkedController } from "./signals.js";
-import { endable } from "./streams.js";
-import { fetchTrusting } from "./trusting-fetch.js";
-import { statementOf } from "./values.js";
-import { watch } from "./watching.js";
+import { Agents } from "./agents.ts";
+import { call, type ClientSettings } from "./calls.ts";
+import { live } from "./live-query.ts";
+import { PatinaError } from "./patina-error.ts";
+import type { EndpointList, Placement } from "./placement.ts";
+import { getRow, query } from "./reading.ts";
+import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.ts";
+import { LinkedController } from "./signals.ts";
+import { endable } from "./streams.ts";
+import { fetchTrusting } from "./trusting-fetch.ts";
+import { statementOf } from "./values.ts";
+import { watch } from "./watching.ts";
 
 export interface CallOptions {
   /** The timeout for one request to one agent. The default is 10 s. */

@@ -1,7 +1,7 @@
 /** Which machine gets a request, and which one its retry. */
 import { expect, test } from "vitest";
-import { AVOID_FOR_MS, FAILURES_MAX, Picker, RETRIES_AVOID_FOR_MS } from "./picking.js";
-import type { Endpoint } from "./placement.js";
+import { AVOID_FOR_MS, FAILURES_MAX, Picker, RETRIES_AVOID_FOR_MS } from "./picking.ts";
+import type { Endpoint } from "./placement.ts";
 
 const TURNS = 1000;
 

@@ -6,7 +6,7 @@
  * Each machine gets a slice of a roulette wheel, sized by its part of the traffic. First attempts step around a cached
  * wheel. A retry builds a wheel without the machines that the request has tried, and picks a random position.
  */
-import type { Endpoint } from "./placement.js";
+import type { Endpoint } from "./placement.ts";
 
 /**
  * How long first attempts avoid a failed machine. By then, a machine that has really died has usually left the list.

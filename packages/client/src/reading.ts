@@ -2,9 +2,9 @@
  * Implements the client's one-off reads of rows: a SQL query, and a lookup by key. Unless `acceptBehind` is set, each
  * request requires an agent that has caught up with its cluster, because an agent that has just started may lack rows.
  */
-import { type Answer, call, type ClientSettings } from "./calls.js";
-import { errorOf, PatinaError } from "./patina-error.js";
-import { keyQueryOf, type Statement } from "./values.js";
+import { type Answer, call, type ClientSettings } from "./calls.ts";
+import { errorOf, PatinaError } from "./patina-error.ts";
+import { keyQueryOf, type Statement } from "./values.ts";
 
 interface QueryEvent {
   readonly columns?: string[];

@@ -2,11 +2,11 @@
  * Implements the client's one-off lookups of where an app runs. `resolve` returns the app's regions with their rows,
  * and `endpoints` returns only the addresses to connect to. Watches reuse the functions that build the requests.
  */
-import { type Answer, type Call, call, type Caller } from "./calls.js";
-import { errorOf, PatinaError } from "./patina-error.js";
-import { isNoWorse, type Listing } from "./gaps.js";
-import type { EndpointList, Placement } from "./placement.js";
-import { segmentOf } from "./values.js";
+import { type Answer, type Call, call, type Caller } from "./calls.ts";
+import { errorOf, PatinaError } from "./patina-error.ts";
+import { isNoWorse, type Listing } from "./gaps.ts";
+import type { EndpointList, Placement } from "./placement.ts";
+import { segmentOf } from "./values.ts";
 
 export interface ResolveOptions {
   /** A region, or `LATITUDE,LONGITUDE`: nearer regions come first. */

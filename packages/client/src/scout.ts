@@ -8,12 +8,12 @@
  *
  * Keeping a watch open at every agent would be quicker, but would multiply the streams of a healthy fleet.
  */
-import { type Ask, TRIAL_EVERY_MS, TRIAL_WITHIN_MS } from "./agents.js";
-import { type Call, callAt, type Caller } from "./calls.js";
-import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.js";
-import { listCall, pathOf, selectionOf, type WatchOptions } from "./resolving.js";
-import { firstEventAt } from "./streams.js";
-import { placementAfter, type WatchEvent } from "./watch-events.js";
+import { type Ask, TRIAL_EVERY_MS, TRIAL_WITHIN_MS } from "./agents.ts";
+import { type Call, callAt, type Caller } from "./calls.ts";
+import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.ts";
+import { listCall, pathOf, selectionOf, type WatchOptions } from "./resolving.ts";
+import { firstEventAt } from "./streams.ts";
+import { placementAfter, type WatchEvent } from "./watch-events.ts";
 
 /** How often the scout checks whether a search is due. */
 const CHECK_EVERY_MS = TRIAL_EVERY_MS / 4;

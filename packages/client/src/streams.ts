@@ -2,8 +2,8 @@
  * Keeps the client's long-lived requests running across failures: watches of an app's endpoints, and live SQL queries.
  * Each pass of the loop in `follow` connects to one agent, and yields its events until the connection ends.
  */
-import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.js";
-import type { Caller, ClientSettings } from "./calls.js";
+import { type Agents, type Ask, TRIAL_WITHIN_MS } from "./agents.ts";
+import type { Caller, ClientSettings } from "./calls.ts";
 import {
   errorIn,
   isDenial,
@@ -13,11 +13,11 @@ import {
   noAgent,
   unanswered,
   webPageAt,
-} from "./failure.js";
-import { linesOf } from "./lines.js";
-import { PatinaError } from "./patina-error.js";
-import { LinkedController, pause } from "./signals.js";
-import { warnOfRetries } from "./warnings.js";
+} from "./failure.ts";
+import { linesOf } from "./lines.ts";
+import { PatinaError } from "./patina-error.ts";
+import { LinkedController, pause } from "./signals.ts";
+import { warnOfRetries } from "./warnings.ts";
 
 export interface Stream<T> {
   /** Builds the request for the next connection, which may resume after the last line. */

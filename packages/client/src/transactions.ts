@@ -2,10 +2,10 @@
  * Lets a client run several write statements in one atomic transaction on one agent. Build each statement with the
  * `sql` template tag, and pass the list to `transact`.
  */
-import { call } from "./calls.js";
-import { type Patina, settingsOf, type Schema } from "./patina.js";
-import { PatinaError } from "./patina-error.js";
-import { type Statement, statementOf } from "./values.js";
+import { call } from "./calls.ts";
+import { type Patina, settingsOf, type Schema } from "./patina.ts";
+import { PatinaError } from "./patina-error.ts";
+import { type Statement, statementOf } from "./values.ts";
 
 /** The agent's answer, as `/v1/openapi.json` describes it. Times are in seconds. */
 export interface Transaction {

@@ -3,10 +3,10 @@
  * by agents, which supply their own credentials. This entry point is internal, and is left out of the published
  * package.
  */
-export { Agents, type Ask } from "./agents.js";
-export { type Answer, call } from "./calls.js";
-export { errorIn, isRefusal, NotSent, unanswered } from "./failure.js";
-export { linesOf } from "./lines.js";
-export { PatinaError } from "./patina-error.js";
-export { resultIn } from "./reading.js";
-export { LinkedController } from "./signals.js";
+export { Agents, type Ask } from "./agents.ts";
+export { type Answer, call } from "./calls.ts";
+export { errorIn, isRefusal, NotSent, unanswered } from "./failure.ts";
+export { linesOf } from "./lines.ts";
+export { PatinaError } from "./patina-error.ts";
+export { resultIn } from "./reading.ts";
+export { LinkedController } from "./signals.ts";

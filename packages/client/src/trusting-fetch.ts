@@ -5,8 +5,8 @@
  */
 /// <reference types="node" />
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { NotSent } from "./failure.js";
-import { PatinaError } from "./patina-error.js";
+import { NotSent } from "./failure.ts";
+import { PatinaError } from "./patina-error.ts";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 

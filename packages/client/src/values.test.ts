@@ -1,6 +1,6 @@
 /** A value keeps its meaning, or is refused. */
 import { expect, test } from "vitest";
-import { jsonOf, keyQueryOf, statementOf } from "./values.js";
+import { jsonOf, keyQueryOf, statementOf } from "./values.ts";
 
 const cyclic: unknown[] = [];
 cyclic.push(cyclic);

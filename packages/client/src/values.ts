@@ -3,7 +3,7 @@
  * keeps its meaning, or is rejected before anything is sent. `JSON.stringify`, by contrast, would silently turn `NaN`
  * into null and a `Map` into an empty object.
  */
-import { PatinaError } from "./patina-error.js";
+import { PatinaError } from "./patina-error.ts";
 
 export type Statement = readonly [sql: string, values: readonly unknown[]];
 

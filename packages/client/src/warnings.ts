@@ -2,7 +2,7 @@
  * Reports failures that the client keeps retrying, if the application has passed no `onRetry`. It emits a Node process
  * warning, which the application can listen to or silence. Browsers report failed requests themselves.
  */
-import type { PatinaError } from "./patina-error.js";
+import type { PatinaError } from "./patina-error.ts";
 
 export function warnOfRetries({ message }: PatinaError): void {
   warn(`a stream keeps trying: ${message}`);

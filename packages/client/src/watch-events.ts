@@ -3,7 +3,7 @@
  * then sends `region` when a region changes or appears, and `gone` when the app leaves a region. `lagged` and `reset`
  * discard the placement, and are followed by a new snapshot.
  */
-import type { PlacedRegion, Placement } from "./placement.js";
+import type { PlacedRegion, Placement } from "./placement.ts";
 
 /** The app's endpoint list after a change. `token` is the position from which the watch can resume. */
 type Listed = Pick<Placement, "endpoints" | "complete"> & { readonly token: string };

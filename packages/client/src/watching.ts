@@ -2,17 +2,17 @@
  * Implements the client's `watch`, which yields an app's placement after each change. A watch leaves an agent that has
  * no endpoint list for the app, and does not go back to older data after a failover.
  */
-import type { Ask } from "./agents.js";
-import type { ClientSettings } from "./calls.js";
-import { isCurrent, YOUNGER_BY_MS } from "./gaps.js";
-import { AgeLineBuffer, estimatedAgeMs, isAgeLine, type ListAge } from "./list-age.js";
-import { PatinaError } from "./patina-error.js";
-import type { Placement } from "./placement.js";
-import { appUnknown, pathOf, selectionOf, type Wanted, type WatchOptions } from "./resolving.js";
-import { Scout } from "./scout.js";
-import { follow, type Stream } from "./streams.js";
-import { warnOfRetries } from "./warnings.js";
-import { placementAfter, type WatchEvent } from "./watch-events.js";
+import type { Ask } from "./agents.ts";
+import type { ClientSettings } from "./calls.ts";
+import { isCurrent, YOUNGER_BY_MS } from "./gaps.ts";
+import { AgeLineBuffer, estimatedAgeMs, isAgeLine, type ListAge } from "./list-age.ts";
+import { PatinaError } from "./patina-error.ts";
+import type { Placement } from "./placement.ts";
+import { appUnknown, pathOf, selectionOf, type Wanted, type WatchOptions } from "./resolving.ts";
+import { Scout } from "./scout.ts";
+import { follow, type Stream } from "./streams.ts";
+import { warnOfRetries } from "./warnings.ts";
+import { placementAfter, type WatchEvent } from "./watch-events.ts";
 
 /**
  * The key of an internal option. Its value is a tracker, which the watch updates with the endpoint list's age. The

@@ -8,9 +8,9 @@
  *   ignores it only in files (`reported`)   `carried`, with a note
  *   rejects the definition (`refused`)      `unsupported`
  */
-import { type Fields, normalizeFieldName } from "./fields.js";
-import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
-import { SCOPES } from "./scopes.js";
+import { type Fields, normalizeFieldName } from "./fields.ts";
+import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.ts";
+import { SCOPES } from "./scopes.ts";
 
 export interface Entry extends Treatment {
   /**

@@ -6,10 +6,10 @@
  *
  * Unknown parameters are not rejected, because Consul ignores them, and its clients rely on that.
  */
-import { type Entries, type Entry, fieldEntries, refused, scopeEntries } from "./boundary-entries.js";
-import { CHECK_FIELDS, SERVICE_FIELDS } from "./fields.js";
-import { carried, harmless, LISTED_FIELDS, unsupported } from "./listed-fields.js";
-import { SCOPES } from "./scopes.js";
+import { type Entries, type Entry, fieldEntries, refused, scopeEntries } from "./boundary-entries.ts";
+import { CHECK_FIELDS, SERVICE_FIELDS } from "./fields.ts";
+import { carried, harmless, LISTED_FIELDS, unsupported } from "./listed-fields.ts";
+import { SCOPES } from "./scopes.ts";
 
 /** A DNS name that has no records. */
 const unanswered = (note: string): Entry => ({ ...unsupported(note), reaction: "unanswered" });

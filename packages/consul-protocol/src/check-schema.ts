@@ -5,8 +5,8 @@
 import { durationMs } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
 import { z } from "zod";
-import { ConsulError } from "./http.js";
-import { normalizeAndValidate } from "./validation.js";
+import { ConsulError } from "./http.ts";
+import { normalizeAndValidate } from "./validation.ts";
 
 export const CHECK_STATUSES = ["passing", "warning", "critical"] as const;
 export type CheckStatus = (typeof CHECK_STATUSES)[number];

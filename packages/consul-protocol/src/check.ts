@@ -6,10 +6,10 @@
  * Patina's own service files and container labels (`patina`) get defaults that probe more often, but tolerate two
  * failures. Consul ignores case and underscores in field names, so `parseCheckFields` turns `CheckID` into `checkid`.
  */
-import { type CheckFields, parseCheckFields, type CheckStatus } from "./check-schema.js";
-import { CHECK_FIELDS, type Dialect, SEPARATE_CHECK_FIELDS, ignoredFieldWarnings } from "./fields.js";
-import { ConsulError } from "./http.js";
-import { identifier } from "./validation.js";
+import { type CheckFields, parseCheckFields, type CheckStatus } from "./check-schema.ts";
+import { CHECK_FIELDS, type Dialect, SEPARATE_CHECK_FIELDS, ignoredFieldWarnings } from "./fields.ts";
+import { ConsulError } from "./http.ts";
+import { identifier } from "./validation.ts";
 
 export interface Check {
   readonly id: string;

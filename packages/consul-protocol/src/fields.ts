@@ -5,7 +5,7 @@
  * field names are ignored.
  */
 import { quoted } from "@patina/base";
-import { ConsulError } from "./http.js";
+import { ConsulError } from "./http.ts";
 
 /**
  * Where a definition came from. Patina's own files and labels use Patina's defaults; requests and Consul's files use

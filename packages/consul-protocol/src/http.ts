@@ -5,7 +5,7 @@
  */
 import { asAppError, ERRORS } from "@patina/base";
 import { type Context, Hono } from "hono";
-import { unsupportedScopesIn } from "./scopes.js";
+import { unsupportedScopesIn } from "./scopes.ts";
 
 export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };

@@ -5,8 +5,8 @@
  */
 import { formatAddress } from "@patina/endpoints";
 import type { Hono } from "hono";
-import { nodeId } from "./shapes.js";
-import { json, route } from "./http.js";
+import { nodeId } from "./shapes.ts";
+import { json, route } from "./http.ts";
 
 export interface Self {
   /** A region, or `global`, which stands for all regions. */

@@ -4,16 +4,16 @@
  * formats, and the parsers for service and check definitions. It only parses and describes, and must not run a server
  * or a health check itself.
  */
-export { BOUNDARY } from "./boundary.js";
-export type { Entries, Entry } from "./boundary-entries.js";
-export { type Check, completeCheck, readSeparateCheck, type SeparateCheck } from "./check.js";
-export { CHECK_STATUSES, type CheckStatus } from "./check-schema.js";
-export { type Dialect, isRecord, normalizeFieldName, normalizeFields, UnsupportedCheck } from "./fields.js";
-export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
-export { addIdentityRoutes, type Self } from "./identity-routes.js";
-export { LISTED_FIELDS } from "./listed-fields.js";
-export { type RelayedAnswer, toRelayedAnswer } from "./relay.js";
-export { SCOPES, unsupportedScopesIn } from "./scopes.js";
-export { defaultPort, readService, type Service, taggedAddressesFor } from "./service.js";
-export { checkOf, consulServiceFields, INDEXES, nodeId } from "./shapes.js";
-export { readWeight, weightTags } from "./weights.js";
+export { BOUNDARY } from "./boundary.ts";
+export type { Entries, Entry } from "./boundary-entries.ts";
+export { type Check, completeCheck, readSeparateCheck, type SeparateCheck } from "./check.ts";
+export { CHECK_STATUSES, type CheckStatus } from "./check-schema.ts";
+export { type Dialect, isRecord, normalizeFieldName, normalizeFields, UnsupportedCheck } from "./fields.ts";
+export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.ts";
+export { addIdentityRoutes, type Self } from "./identity-routes.ts";
+export { LISTED_FIELDS } from "./listed-fields.ts";
+export { type RelayedAnswer, toRelayedAnswer } from "./relay.ts";
+export { SCOPES, unsupportedScopesIn } from "./scopes.ts";
+export { defaultPort, readService, type Service, taggedAddressesFor } from "./service.ts";
+export { checkOf, consulServiceFields, INDEXES, nodeId } from "./shapes.ts";
+export { readWeight, weightTags } from "./weights.ts";

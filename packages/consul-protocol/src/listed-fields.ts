@@ -3,7 +3,7 @@
  * Patina. A field is either carried over, dropped harmlessly, or unsupported. The fields are those of Consul's Go
  * client 1.35.
  */
-import { SCOPES } from "./scopes.js";
+import { SCOPES } from "./scopes.ts";
 
 export interface Treatment {
   /** Dropping a `harmless` field never changes which machine a client reaches. Dropping an `unsupported` one may. */

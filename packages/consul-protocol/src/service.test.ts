@@ -1,9 +1,9 @@
 /** Each field of a definition is followed with the default of its dialect, reported, or refused by name. */
 import { expect, test } from "vitest";
-import { completeCheck, readSeparateCheck } from "./check.js";
-import type { Dialect } from "./fields.js";
-import { readService } from "./service.js";
-import { consulServiceFields } from "./shapes.js";
+import { completeCheck, readSeparateCheck } from "./check.ts";
+import type { Dialect } from "./fields.ts";
+import { readService } from "./service.ts";
+import { consulServiceFields } from "./shapes.ts";
 
 const HTTP = "http://127.0.0.1/";
 const checkOf = (check: object, dialect: Dialect = "request"): unknown =>

@@ -7,11 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 import { appNameProblem } from "@patina/base";
 import { isIpv4, isIpv6, isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
-import { type Check, readCheck } from "./check.js";
-import { type Dialect, type Fields, ignoredFieldWarnings, normalizeFields, SERVICE_FIELDS } from "./fields.js";
-import { ConsulError } from "./http.js";
-import { identifier, normalizeAndValidate } from "./validation.js";
-import { resolveWeight } from "./weights.js";
+import { type Check, readCheck } from "./check.ts";
+import { type Dialect, type Fields, ignoredFieldWarnings, normalizeFields, SERVICE_FIELDS } from "./fields.ts";
+import { ConsulError } from "./http.ts";
+import { identifier, normalizeAndValidate } from "./validation.ts";
+import { resolveWeight } from "./weights.ts";
 
 export interface Service {
   readonly id: string;

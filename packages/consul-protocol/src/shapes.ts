@@ -5,8 +5,8 @@
  */
 import { hash32 } from "@patina/base";
 import { isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
-import type { CheckStatus } from "./check-schema.js";
-import { type Service, taggedAddressesFor } from "./service.js";
+import type { CheckStatus } from "./check-schema.ts";
+import { type Service, taggedAddressesFor } from "./service.ts";
 
 /** The 0 is a placeholder, which the code for blocking queries replaces with the response's index. */
 export const INDEXES = { CreateIndex: 1, ModifyIndex: 0 } as const;

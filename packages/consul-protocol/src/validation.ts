@@ -1,7 +1,7 @@
 /** The validation that the parsers of service definitions and check definitions share. */
 import { z } from "zod";
-import { normalizeFields } from "./fields.js";
-import { ConsulError } from "./http.js";
+import { normalizeFields } from "./fields.ts";
+import { ConsulError } from "./http.ts";
 
 /** The id of a service or a check: 1 to 200 characters, without control characters or invalid UTF-8. */
 export const identifier = z.string().regex(/^[^\p{C}\uFFFD]{1,200}$/u);

@@ -5,7 +5,7 @@
  * only produces a warning, and never gets the service rejected.
  */
 import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
-import { isRecord, normalizeFields } from "./fields.js";
+import { isRecord, normalizeFields } from "./fields.ts";
 
 const NO_TRAFFIC_ADVICE = "To take all traffic from a machine, stop it";
 

@@ -3,18 +3,18 @@
  * entries, and clients call them, as in `client.call(API.listMembers)`. An agent serves only the routes of its tier
  * (regional agent or router) and of its enabled features.
  */
-import type { Route } from "./route.js";
-import { accessRoutes } from "./routes/access.js";
-import { appRoutes } from "./routes/apps.js";
-import { clusterRoutes } from "./routes/cluster.js";
-import { dataRoutes } from "./routes/data.js";
-import { eventRoutes } from "./routes/events.js";
-import { healthRoutes } from "./routes/health.js";
-import { pageRoutes } from "./routes/page.js";
-import { recoveryRoutes } from "./routes/recovery.js";
-import { tierRoutes } from "./routes/tiers.js";
-import { timelineRoutes } from "./routes/timeline.js";
-import { workerRoutes } from "./routes/workers.js";
+import type { Route } from "./route.ts";
+import { accessRoutes } from "./routes/access.ts";
+import { appRoutes } from "./routes/apps.ts";
+import { clusterRoutes } from "./routes/cluster.ts";
+import { dataRoutes } from "./routes/data.ts";
+import { eventRoutes } from "./routes/events.ts";
+import { healthRoutes } from "./routes/health.ts";
+import { pageRoutes } from "./routes/page.ts";
+import { recoveryRoutes } from "./routes/recovery.ts";
+import { tierRoutes } from "./routes/tiers.ts";
+import { timelineRoutes } from "./routes/timeline.ts";
+import { workerRoutes } from "./routes/workers.ts";
 
 export type Api = typeof appRoutes &
   typeof dataRoutes &

@@ -4,9 +4,9 @@
  * safe to retry, become `x-patina-…` extensions.
  */
 import { z } from "zod";
-import { NDJSON, type Parameter, type Route, type Tier } from "./route.js";
-import type { Schema } from "./schema.js";
-import { problem } from "./shapes/values.js";
+import { NDJSON, type Parameter, type Route, type Tier } from "./route.ts";
+import type { Schema } from "./schema.ts";
+import { problem } from "./shapes/values.ts";
 
 type Json = Record<string, unknown>;
 

@@ -3,7 +3,7 @@
  * (`about`), and adds the JSON Schema of one type of value. The results only document a parameter; the route's handler
  * parses and validates it.
  */
-import type { Parameter } from "./route.js";
+import type { Parameter } from "./route.ts";
 
 export const text = (about: string): Parameter => ({ about, schema: { type: "string" } });
 

@@ -6,9 +6,9 @@
  * `Given` is a value as its sender builds it, and `Shape` is a schema's value after the round trip through JSON.
  */
 import type { z } from "zod";
-import type { Method, Route } from "./route.js";
-import type { QueryValue } from "./route-url.js";
-import type { Given, Schema, Shape } from "./schema.js";
+import type { Method, Route } from "./route.ts";
+import type { QueryValue } from "./route-url.ts";
+import type { Given, Schema, Shape } from "./schema.ts";
 
 /** The response body that a client receives. */
 export type Answer<R extends Route> = R extends { readonly answer: infer S extends Schema } ? Shape<S> : never;

@@ -3,7 +3,7 @@
  * `{ path: { name: "iad-1" }, query: { apps: true } }` becomes `/v1/workers/iad-1?apps=true`.
  */
 import { AppError } from "@patina/base";
-import type { Route } from "./route.js";
+import type { Route } from "./route.ts";
 
 export type QueryValue = string | number | boolean | undefined;
 

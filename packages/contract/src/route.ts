@@ -5,8 +5,8 @@
  *
  *   declare({ getWorker: { at: "GET /v1/workers/:name", summary: "Shows a worker.", right: "read", answer: worker } })
  */
-import type { RouteRight } from "./rights.js";
-import type { Schema } from "./schema.js";
+import type { RouteRight } from "./rights.ts";
+import type { Schema } from "./schema.ts";
 
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
 export type Tier = "regional" | "global";

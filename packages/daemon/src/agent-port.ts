@@ -4,13 +4,13 @@
  * (`readers`). Only `write` and `readiness` combine several.
  */
 import type { AgentPort } from "@patina/api";
-import { clientWrites, type WriteGuards } from "./client-writes.js";
-import type { DaemonParts } from "./daemon-parts.js";
-import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
-import { whyStartRejected } from "./findings/lag.js";
-import { readinessOf } from "./readiness/readiness.js";
-import { connectivityOf } from "./findings/connectivity.js";
-import { digestReport } from "./database-ports.js";
+import { clientWrites, type WriteGuards } from "./client-writes.ts";
+import type { DaemonParts } from "./daemon-parts.ts";
+import { withoutDroppedIndexes } from "./schema/dropped-indexes.ts";
+import { whyStartRejected } from "./findings/lag.ts";
+import { readinessOf } from "./readiness/readiness.ts";
+import { connectivityOf } from "./findings/connectivity.ts";
+import { digestReport } from "./database-ports.ts";
 
 /** The checks to which the agent's tier (regional agent or router) can add its own conditions. */
 interface Guards extends WriteGuards {

@@ -4,10 +4,10 @@
  */
 import type { AgentPort, Requester } from "@patina/api";
 import { asAppError, type RowWrite, type Write } from "@patina/base";
-import type { DaemonParts } from "./daemon-parts.js";
-import { WriteAudit } from "./events/write-audit.js";
-import { awaitingTurnError } from "./restore-turns.js";
-import { assertNoDerivedTables } from "./schema/derived-tables.js";
+import type { DaemonParts } from "./daemon-parts.ts";
+import { WriteAudit } from "./events/write-audit.ts";
+import { awaitingTurnError } from "./restore-turns.ts";
+import { assertNoDerivedTables } from "./schema/derived-tables.ts";
 
 /** Rejects if a token that is restricted to the apps matching `patterns` may not write these rows. */
 export type RestrictedWriteCheck = (rows: readonly RowWrite[], patterns: readonly string[]) => Promise<void>;

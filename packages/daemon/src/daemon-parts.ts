@@ -10,18 +10,18 @@ import type { AgentStore, Checkpoints, GenerationWatch } from "@patina/backup";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { CleanupStack } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
-import type { Listeners } from "./listeners/listeners.js";
-import type { Access } from "./access/access.js";
-import type { AgentDriver } from "./agent-driver.js";
-import type { EventRecord } from "./events/event-record.js";
-import type { Maintenance } from "./maintenance/maintenance.js";
-import type { DaemonConfig } from "./config/config.js";
-import type { Integrity } from "./maintenance/integrity.js";
-import type { SchemaFiles } from "./schema/schema-files.js";
-import type { ReportedFindings } from "./findings/reported-findings.js";
-import type { watchSecurity } from "./security/transport.js";
-import type { UserWrites } from "./sql/user-writes.js";
-import type { Timekeeper } from "./time/timekeeper.js";
+import type { Listeners } from "./listeners/listeners.ts";
+import type { Access } from "./access/access.ts";
+import type { AgentDriver } from "./agent-driver.ts";
+import type { EventRecord } from "./events/event-record.ts";
+import type { Maintenance } from "./maintenance/maintenance.ts";
+import type { DaemonConfig } from "./config/config.ts";
+import type { Integrity } from "./maintenance/integrity.ts";
+import type { SchemaFiles } from "./schema/schema-files.ts";
+import type { ReportedFindings } from "./findings/reported-findings.ts";
+import type { watchSecurity } from "./security/transport.ts";
+import type { UserWrites } from "./sql/user-writes.ts";
+import type { Timekeeper } from "./time/timekeeper.ts";
 
 /** What differs between the two tiers, regional agents and routers, while an agent is assembled. */
 export interface Tier {

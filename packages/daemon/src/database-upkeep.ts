@@ -9,7 +9,7 @@ import type { AgentEvent } from "@patina/replication";
 import { AppError, asAppError } from "@patina/base";
 import type { BucketRow, QuarantineCursor, Repaired, ReplicatedDatabase } from "@patina/database";
 import { Slices } from "@patina/system";
-import { SWEEP_ENTRIES } from "./log-sweeping.js";
+import { SWEEP_ENTRIES } from "./log-sweeping.ts";
 
 export class DatabaseUpkeep {
   readonly #database: ReplicatedDatabase;

@@ -8,9 +8,9 @@ import type { DataDir } from "@patina/data-dir";
 import type { SealerOptions, Security } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { newCounter, newSeed } from "@patina/system";
-import type { BlackBox } from "./membership/black-box.js";
-import { type MembershipListener, MembershipThread } from "./membership/thread.js";
-import { defaultWatchdogConfig, type WatchdogConfig } from "./membership/watchdog.js";
+import type { BlackBox } from "./membership/black-box.ts";
+import { type MembershipListener, MembershipThread } from "./membership/thread.ts";
+import { defaultWatchdogConfig, type WatchdogConfig } from "./membership/watchdog.ts";
 
 export interface AgentDriverOptions {
   readonly dataDir: DataDir;

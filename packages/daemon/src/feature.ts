@@ -4,7 +4,7 @@
  * list. The tier's own code therefore does not depend on any feature.
  */
 import type { z } from "zod";
-import type { DaemonConfig } from "./config/config.js";
+import type { DaemonConfig } from "./config/config.ts";
 
 /** `Context` is the set of services that the tier offers to its features. */
 export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape> {

@@ -8,7 +8,7 @@ import { API } from "@patina/contract";
 import { isLocalAppsRow } from "@patina/database";
 import { LOCAL_PATTERNS_MAX, LocalApps, WHOLE_REGION } from "@patina/endpoints";
 import type { Hono } from "hono";
-import type { Daemon } from "./daemon.js";
+import type { Daemon } from "./daemon.ts";
 
 /** How long a command may take to bring a change to every cluster, before a difference counts as a fault. */
 const CHANGING_FOR_MS = 30_000;

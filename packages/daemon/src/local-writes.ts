@@ -4,11 +4,11 @@
  */
 import type { Agent } from "@patina/replication";
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
-import { diskRefusal } from "./disk/disk-watch.js";
-import type { AgentDriverOptions } from "./driver-options.js";
-import { GroupCommit } from "./io/group-commit.js";
-import { supersededError } from "./replaced-errors.js";
-import type { StepRunner } from "./step-runner.js";
+import { diskRefusal } from "./disk/disk-watch.ts";
+import type { AgentDriverOptions } from "./driver-options.ts";
+import { GroupCommit } from "./io/group-commit.ts";
+import { supersededError } from "./replaced-errors.ts";
+import type { StepRunner } from "./step-runner.ts";
 
 type AgentStorage = Pick<AgentDriverOptions, "dataDir" | "database">;
 

@@ -10,12 +10,12 @@ import { eventOfRestore, type Restored } from "@patina/backup";
 import type { ReplicatedDatabase } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import { AgentMetrics } from "@patina/telemetry";
-import type { AgentDriver } from "./agent-driver.js";
-import { DiskWatch } from "./disk/disk-watch.js";
-import { EventRecord } from "./events/event-record.js";
-import type { SchemaWatch } from "./schema/schema-watch.js";
-import type { watchSecurity } from "./security/transport.js";
-import type { DaemonOptions, DaemonParts, Tier } from "./daemon-parts.js";
+import type { AgentDriver } from "./agent-driver.ts";
+import { DiskWatch } from "./disk/disk-watch.ts";
+import { EventRecord } from "./events/event-record.ts";
+import type { SchemaWatch } from "./schema/schema-watch.ts";
+import type { watchSecurity } from "./security/transport.ts";
+import type { DaemonOptions, DaemonParts, Tier } from "./daemon-parts.ts";
 
 export function openMetrics(parts: {
   readonly dataDir: DataDir;

@@ -5,7 +5,7 @@
  */
 import type { Agent } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
-import type { AgentDriverOptions } from "./driver-options.js";
+import type { AgentDriverOptions } from "./driver-options.ts";
 
 /** `rememberedPeerCount` is the number of members that this agent knew when it last ran. */
 export function startsAsNewcomer(

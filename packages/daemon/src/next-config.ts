@@ -3,11 +3,11 @@
  * been edited since the running agent loaded them.
  */
 import { DataDir } from "@patina/data-dir";
-import { assertAccessEnforceable } from "./access/access.js";
-import type { DaemonOptions } from "./daemon-parts.js";
-import { loadTransportSecurity } from "./security/transport.js";
-import type { DaemonConfig } from "./config/config.js";
-import { assertCouldListen } from "./config/listen-addresses.js";
+import { assertAccessEnforceable } from "./access/access.ts";
+import type { DaemonOptions } from "./daemon-parts.ts";
+import { loadTransportSecurity } from "./security/transport.ts";
+import type { DaemonConfig } from "./config/config.ts";
+import { assertCouldListen } from "./config/listen-addresses.ts";
 
 /** Returns the configuration with which the agent would start now, or throws the error on which it would exit. */
 export async function loadNextConfig({ config: loaded, reloadConfig, tier }: DaemonOptions): Promise<DaemonConfig> {

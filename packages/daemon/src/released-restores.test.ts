@@ -12,8 +12,8 @@ import { freePorts } from "@patina/security/testing";
 import { newDbId } from "@patina/system";
 import { Hono } from "hono";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { agentConfigSchema } from "./config/config.js";
-import type * as Built from "./daemon.js";
+import { agentConfigSchema } from "./config/config.ts";
+import type * as Built from "./daemon.ts";
 
 /** The built file, since it starts threads and processes from built files. */
 const { Daemon } = (await import(new URL("../dist/daemon.js", import.meta.url).href)) as typeof Built;

@@ -11,11 +11,11 @@ import { AppError, isUpFor, must } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { type AgentEvent, FRESH, type Freshness, memberOf } from "@patina/replication";
 import { monotonicMs, systemNow } from "@patina/system";
-import { Arriving } from "./turns/arriving.js";
-import { Departing } from "./turns/departing.js";
-import { HearsayWatch } from "./turns/hearsay-watch.js";
-import { type Note, readNote, removeNote, writeNote } from "./turns/switching-note.js";
-import { causeWithRemedy, type Replication, type Surroundings, type TurnContext } from "./turns/turn-context.js";
+import { Arriving } from "./turns/arriving.ts";
+import { Departing } from "./turns/departing.ts";
+import { HearsayWatch } from "./turns/hearsay-watch.ts";
+import { type Note, readNote, removeNote, writeNote } from "./turns/switching-note.ts";
+import { causeWithRemedy, type Replication, type Surroundings, type TurnContext } from "./turns/turn-context.ts";
 
 const HEARSAY_EVERY_MS = 250;
 /** The age that a replica reports when it begins to settle or is left behind. Lookups then prefer other sources. */

@@ -7,9 +7,9 @@ import { type AgentPort, agentRoutes, type DirectRoute, type ExtraHandlers, http
 import { rewriteAt, SalvageFiles, watchRevertedLeases } from "@patina/backup";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import type { Listener } from "./listeners/listeners.js";
-import type { DaemonParts } from "./daemon-parts.js";
-import { ownersPort } from "./database-ports.js";
+import type { Listener } from "./listeners/listeners.ts";
+import type { DaemonParts } from "./daemon-parts.ts";
+import { ownersPort } from "./database-ports.ts";
 
 /** Throws `port-in-use` or `config-invalid`. */
 export async function serveApi(

@@ -5,10 +5,10 @@
  */
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
 import type { Logger } from "@patina/telemetry";
-import type { AgentDriver } from "./agent-driver.js";
-import { sqlLimits } from "./sql/sql-limits.js";
-import { UserWrites } from "./sql/user-writes.js";
-import type { DaemonParts } from "./daemon-parts.js";
+import type { AgentDriver } from "./agent-driver.ts";
+import { sqlLimits } from "./sql/sql-limits.ts";
+import { UserWrites } from "./sql/user-writes.ts";
+import type { DaemonParts } from "./daemon-parts.ts";
 
 type SqlSetup = Pick<DaemonParts, "config" | "dataDir" | "closing">;
 

@@ -9,12 +9,12 @@ import { DataDir } from "@patina/data-dir";
 import type { Security } from "@patina/security";
 import { ReplicatedDatabase } from "@patina/database";
 import { type CleanupStack, newDbId } from "@patina/system";
-import { AgentDriver } from "./agent-driver.js";
-import type { BlackBox } from "./membership/black-box.js";
-import { defaultWatchdogConfig } from "./membership/watchdog.js";
-import type { DaemonConfig } from "./config/config.js";
-import type { SchemaFiles } from "./schema/schema-files.js";
-import { Timekeeper } from "./time/timekeeper.js";
+import { AgentDriver } from "./agent-driver.ts";
+import type { BlackBox } from "./membership/black-box.ts";
+import { defaultWatchdogConfig } from "./membership/watchdog.ts";
+import type { DaemonConfig } from "./config/config.ts";
+import type { SchemaFiles } from "./schema/schema-files.ts";
+import { Timekeeper } from "./time/timekeeper.ts";
 
 /** Checks this host's clock against the seeds, and against the members that were alive when this agent last ran. */
 export async function openTime(

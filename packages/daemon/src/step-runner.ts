@@ -4,8 +4,8 @@
  */
 import type { Agent, Effect, Input } from "@patina/replication";
 import { systemNow } from "@patina/system";
-import { InputQueue } from "./io/input-queue.js";
-import type { BlackBox } from "./membership/black-box.js";
+import { InputQueue } from "./io/input-queue.ts";
+import type { BlackBox } from "./membership/black-box.ts";
 
 /** Is called after every step. Observers only record what happened, for example in metrics. */
 export type StepObserver = (input: Input, effects: readonly Effect[]) => void;

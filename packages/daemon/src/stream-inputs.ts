@@ -1,8 +1,8 @@
 /** Turns everything that happens on _streams_, the TCP connections between members, into inputs for replication. */
-import type { AgentDriverOptions } from "./driver-options.js";
-import { type StreamEvents, Streams } from "./io/streams.js";
-import type { RestoreTurns } from "./restore-turns.js";
-import type { StepRunner } from "./step-runner.js";
+import type { AgentDriverOptions } from "./driver-options.ts";
+import { type StreamEvents, Streams } from "./io/streams.ts";
+import type { RestoreTurns } from "./restore-turns.ts";
+import type { StepRunner } from "./step-runner.ts";
 
 /** Starts listening at the gossip address. */
 export async function openStreams(

@@ -5,8 +5,8 @@
  */
 import type { Agent, AgentTimer, Input } from "@patina/replication";
 import { systemNow } from "@patina/system";
-import type { LogFlusher } from "./io/log-flusher.js";
-import type { StepRunner } from "./step-runner.js";
+import type { LogFlusher } from "./io/log-flusher.ts";
+import type { StepRunner } from "./step-runner.ts";
 
 export class TimerInputs {
   /** Flushes SQLite's write-ahead log in a background thread. `AgentDriver` sets it during startup. */

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
-import { DataDir } from "./data-dir.js";
-import { FallbackCopy } from "./fallback-copy.js";
+import { DataDir } from "./data-dir.ts";
+import { FallbackCopy } from "./fallback-copy.ts";
 
 let root: string;
 let dir: string;

@@ -20,9 +20,9 @@ import { messageOf, type NodeId } from "@patina/base";
 import { isRemembered, type RememberedMember } from "@patina/replication";
 import type { Database } from "@patina/sqlite";
 import { BackgroundFile, removeDurably } from "@patina/system";
-import { takeLock } from "./directory-lock.js";
-import { type Identity, nextIdentity, readIdentity } from "./identity.js";
-import { readText, writeText, tryParseJson } from "./text-files.js";
+import { takeLock } from "./directory-lock.ts";
+import { type Identity, nextIdentity, readIdentity } from "./identity.ts";
+import { readText, writeText, tryParseJson } from "./text-files.ts";
 
 const JOINING_FILE = "joining";
 const IDENTITY_FILE = "node.json";

@@ -9,8 +9,8 @@ import { chmod, copyFile, mkdir, rm } from "node:fs/promises";
 import { freemem, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { DataDir } from "./data-dir.js";
-import { whyUnwritable } from "./disk-probe.js";
+import { DataDir } from "./data-dir.ts";
+import { whyUnwritable } from "./disk-probe.ts";
 
 const FILES = ["state.db", "state.db-wal"];
 /** The copy may use this share of the target's free space, and of the free memory, since the target is often in RAM. */

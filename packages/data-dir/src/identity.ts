@@ -4,7 +4,7 @@
  */
 import { AppError, isNodeId, type NodeId } from "@patina/base";
 import { newNodeId } from "@patina/system";
-import { readText, tryParseJson } from "./text-files.js";
+import { readText, tryParseJson } from "./text-files.ts";
 
 export interface Identity {
   readonly nodeId: NodeId;

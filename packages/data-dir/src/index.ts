@@ -3,7 +3,7 @@
  * defines the names of those files, and the lock that keeps agents and restores from using a directory at the same
  * time. It never reads or writes the database's rows.
  */
-export { DataDir } from "./data-dir.js";
-export { looksWritable, whyUnwritable } from "./disk-probe.js";
-export { FallbackCopy } from "./fallback-copy.js";
-export { noteWait, readWait, type Wait } from "./waiting-note.js";
+export { DataDir } from "./data-dir.ts";
+export { looksWritable, whyUnwritable } from "./disk-probe.ts";
+export { FallbackCopy } from "./fallback-copy.ts";
+export { noteWait, readWait, type Wait } from "./waiting-note.ts";

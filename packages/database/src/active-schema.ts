@@ -6,11 +6,11 @@
  */
 import { AppError, type ApplyOutcome, type ChangedRow } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
-import { Engine, type DatabaseContext } from "./engine.js";
-import type { QuarantineCursor } from "./log/quarantine.js";
-import type { SchemaMigrator } from "./migration/adoption.js";
-import { readDrops, schemaHistory } from "./tables/schema-history.js";
-import { quoteName } from "./sql/tokens.js";
+import { Engine, type DatabaseContext } from "./engine.ts";
+import type { QuarantineCursor } from "./log/quarantine.ts";
+import type { SchemaMigrator } from "./migration/adoption.ts";
+import { readDrops, schemaHistory } from "./tables/schema-history.ts";
+import { quoteName } from "./sql/tokens.ts";
 
 /** How many quarantined changes one transaction retries. The number is small because each change can be large. */
 const RETRY_CHANGES = 4;

@@ -1,13 +1,13 @@
 /** An image's rows are hashed once: by its taker, or else by each reader. Its schema follows its deltas. */
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { adoptImage } from "./adopt-image.js";
-import { describeImage, queryImage } from "./edit-image.js";
-import { mergeImages } from "./merge-images.js";
-import { takeDelta } from "./files/delta.js";
-import { scrubImage, takeImage } from "./files/image.js";
-import { rowsTable } from "./tables/layout.js";
-import { openTestDatabase, Scratch } from "./testing/scratch-database.js";
+import { adoptImage } from "./adopt-image.ts";
+import { describeImage, queryImage } from "./edit-image.ts";
+import { mergeImages } from "./merge-images.ts";
+import { takeDelta } from "./files/delta.ts";
+import { scrubImage, takeImage } from "./files/image.ts";
+import { rowsTable } from "./tables/layout.ts";
+import { openTestDatabase, Scratch } from "./testing/scratch-database.ts";
 
 const scratch = new Scratch("adopt-image");
 afterAll(() => scratch.remove());

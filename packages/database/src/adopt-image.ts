@@ -5,16 +5,16 @@
  */
 import { AppError, type Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { storedHashesAddUp } from "./check/scrub.js";
-import { readDelta } from "./files/delta.js";
-import { OWN_TABLES } from "./files/image-facts.js";
-import { suspectTables } from "./key-repair/suspect-tables.js";
-import { Digest, sumText } from "./log/digest.js";
-import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
-import { SYSTEM_TABLES } from "./tables/system-tables.js";
-import { FROM_CHECKPOINT } from "./deletions.js";
-import { ReplicatedDatabase } from "./replicated-database.js";
-import { assertClusterAndDigest, assertRowsMatchDigest, corruptionAsDamage, damaged, inImage } from "./image-checks.js";
+import { storedHashesAddUp } from "./check/scrub.ts";
+import { readDelta } from "./files/delta.ts";
+import { OWN_TABLES } from "./files/image-facts.ts";
+import { suspectTables } from "./key-repair/suspect-tables.ts";
+import { Digest, sumText } from "./log/digest.ts";
+import { readMeta, rowsTable, writeMeta } from "./tables/layout.ts";
+import { SYSTEM_TABLES } from "./tables/system-tables.ts";
+import { FROM_CHECKPOINT } from "./deletions.ts";
+import { ReplicatedDatabase } from "./replicated-database.ts";
+import { assertClusterAndDigest, assertRowsMatchDigest, corruptionAsDamage, damaged, inImage } from "./image-checks.ts";
 
 interface DeltaToApply {
   readonly path: string;

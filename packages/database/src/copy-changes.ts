@@ -10,8 +10,8 @@ import {
   BATCH_BYTES,
   originsWithMissedDeletions,
   purgeRecordOf,
-} from "./purged-deletions.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
+} from "./purged-deletions.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
 
 export function copyAllChanges(target: ReplicatedDatabase, source: ReplicatedDatabase): void {
   // A deletion is copied as a tombstone, but old tombstones are purged. If version 8 deleted a row and the source has

@@ -7,17 +7,17 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { readPages, schemaAt, type Select } from "./copy-source.js";
-import type { RowChange } from "./rows/body-codec.js";
-import { encodeKey } from "./rows/row-codec.js";
-import { encodeState } from "./rows/state-codec.js";
-import { UnknownColumns } from "./rows/unknown-columns.js";
-import { isReserved } from "./sql/reserved.js";
-import { quoteName } from "./sql/tokens.js";
-import { tablesOf } from "./tables/hidden.js";
-import { createEngineTables, EPOCH_COLUMN, HLC_COLUMN, type Table } from "./tables/layout.js";
-import { parseSchema } from "./tables/schema.js";
-import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
+import { readPages, schemaAt, type Select } from "./copy-source.ts";
+import type { RowChange } from "./rows/body-codec.ts";
+import { encodeKey } from "./rows/row-codec.ts";
+import { encodeState } from "./rows/state-codec.ts";
+import { UnknownColumns } from "./rows/unknown-columns.ts";
+import { isReserved } from "./sql/reserved.ts";
+import { quoteName } from "./sql/tokens.ts";
+import { tablesOf } from "./tables/hidden.ts";
+import { createEngineTables, EPOCH_COLUMN, HLC_COLUMN, type Table } from "./tables/layout.ts";
+import { parseSchema } from "./tables/schema.ts";
+import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.ts";
 
 /**
  * Yields the source's rows, one page at a time, and skips the tables in `except`. The source may be a remote agent, so

@@ -4,8 +4,8 @@
  */
 import type { SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { keyOrder, keyRange } from "./rows/key-sql.js";
-import { quoteName } from "./sql/tokens.js";
+import { keyOrder, keyRange } from "./rows/key-sql.ts";
+import { quoteName } from "./sql/tokens.ts";
 
 const ROWS_PER_QUERY = 2000;
 

@@ -1,12 +1,12 @@
 /** A copy by plain queries has the users' data exactly, whether shown, hidden or unknown, and merges like the members themselves. */
 import { afterAll, afterEach, expect, test } from "vitest";
 import { Ranges, type RowWrite } from "@patina/base";
-import { copyTables } from "./copy-tables.js";
-import { schemaAt, selectIn } from "./copy-source.js";
-import { createImage } from "./edit-image.js";
-import { openImage } from "./image-access.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
+import { copyTables } from "./copy-tables.ts";
+import { schemaAt, selectIn } from "./copy-source.ts";
+import { createImage } from "./edit-image.ts";
+import { openImage } from "./image-access.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.ts";
 
 const INDEX = "CREATE TABLE placements (app TEXT NOT NULL PRIMARY KEY);\n";
 const DOMAINS = "CREATE TABLE domains (name TEXT NOT NULL PRIMARY KEY, v, old TEXT);\n";

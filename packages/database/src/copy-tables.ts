@@ -7,12 +7,12 @@
  */
 import { AppError, originId } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { PLACEHOLDER_DB_ID } from "./adopt-image.js";
-import { encodeBody, type RowChange } from "./rows/body-codec.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { readRowsToCopy } from "./copy-rows.js";
-import type { Select } from "./copy-source.js";
-import { openImage } from "./image-access.js";
+import { PLACEHOLDER_DB_ID } from "./adopt-image.ts";
+import { encodeBody, type RowChange } from "./rows/body-codec.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { readRowsToCopy } from "./copy-rows.ts";
+import type { Select } from "./copy-source.ts";
+import { openImage } from "./image-access.ts";
 
 /** A change is full at this size. Its last row may go over, and the change still fits in a transaction. */
 const CHANGE_BYTES = 1 << 20;

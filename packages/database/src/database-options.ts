@@ -3,8 +3,8 @@
  * file is, which cluster and node it belongs to, and which schema it starts with.
  */
 import type { ClusterId, DbId, NodeId } from "@patina/base";
-import type { RowWatch } from "./apply/change-applier.js";
-import type { DatabaseLimits } from "./sqlite/limits.js";
+import type { RowWatch } from "./apply/change-applier.ts";
+import type { DatabaseLimits } from "./sqlite/limits.ts";
 
 export interface DatabaseOptions {
   readonly path: string;

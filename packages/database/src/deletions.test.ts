@@ -3,12 +3,12 @@ import { readFileSync } from "node:fs";
 import { type Change, headsOf, must, originId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { adoptImage } from "./adopt-image.js";
-import { takeDelta } from "./files/delta.js";
-import { salvage } from "./files/salvage.js";
-import { takeImage } from "./files/image.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { openTestDatabase, Scratch } from "./testing/scratch-database.js";
+import { adoptImage } from "./adopt-image.ts";
+import { takeDelta } from "./files/delta.ts";
+import { salvage } from "./files/salvage.ts";
+import { takeImage } from "./files/image.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { openTestDatabase, Scratch } from "./testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 let scratch: Scratch;

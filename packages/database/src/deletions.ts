@@ -9,10 +9,10 @@
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
-import { dropMeta, readMeta } from "./tables/layout.js";
-import { rowId } from "./rows/row-codec.js";
-import type { DatabaseContext } from "./engine.js";
-import { TombstoneCollector } from "./log/tombstone-collector.js";
+import { dropMeta, readMeta } from "./tables/layout.ts";
+import { rowId } from "./rows/row-codec.ts";
+import type { DatabaseContext } from "./engine.ts";
+import { TombstoneCollector } from "./log/tombstone-collector.ts";
 
 /** A key in `_patina_meta` that exists from a restore until the replica has caught up with all members. */
 export const FROM_CHECKPOINT = "from-checkpoint";

@@ -3,18 +3,18 @@
  * agent has opened yet. Each function stands alone. It takes the file's path, opens the file, and closes it again.
  */
 import { hlcFromMs, type RowWrite, type SqlValue } from "@patina/base";
-import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
-import { type ImageFacts, readFacts } from "./files/image-facts.js";
-import { deletionsLostToFutureRows } from "./files/future-rows.js";
-import { lowerStamps } from "./files/lower-stamps.js";
-import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.js";
-import { trialMigrationError } from "./migration/trial.js";
-import { ORDER_RECORDS } from "./records/cluster-records.js";
-import { ReplicatedDatabase } from "./replicated-database.js";
-import { rowsTable } from "./tables/layout.js";
-import { ORDERS } from "./tables/orders.js";
-import { schemaHistory } from "./tables/schema-history.js";
-import { parseSchema } from "./tables/schema.js";
+import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.ts";
+import { type ImageFacts, readFacts } from "./files/image-facts.ts";
+import { deletionsLostToFutureRows } from "./files/future-rows.ts";
+import { lowerStamps } from "./files/lower-stamps.ts";
+import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.ts";
+import { trialMigrationError } from "./migration/trial.ts";
+import { ORDER_RECORDS } from "./records/cluster-records.ts";
+import { ReplicatedDatabase } from "./replicated-database.ts";
+import { rowsTable } from "./tables/layout.ts";
+import { ORDERS } from "./tables/orders.ts";
+import { schemaHistory } from "./tables/schema-history.ts";
+import { parseSchema } from "./tables/schema.ts";
 
 /** Creates an empty database for the cluster `name`. */
 export function createImage(path: string, name: string, schemaSql: string): void {

@@ -7,9 +7,9 @@
  * - removing overwritten rows' keys from the change log;
  * - discarding obsolete changes from the quarantine, which holds the peers' changes that could not be applied.
  */
-import type { ActiveSchema } from "./active-schema.js";
-import type { Deletions } from "./deletions.js";
-import type { DatabaseContext } from "./engine.js";
+import type { ActiveSchema } from "./active-schema.ts";
+import type { Deletions } from "./deletions.ts";
+import type { DatabaseContext } from "./engine.ts";
 
 export class Housekeeping {
   readonly #context: DatabaseContext;

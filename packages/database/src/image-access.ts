@@ -5,10 +5,10 @@
  */
 import type { RowWrite } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.js";
-import { readFacts } from "./files/image-facts.js";
-import { ReplicatedDatabase } from "./replicated-database.js";
-import { rowsTable } from "./tables/layout.js";
+import { PLACEHOLDER_DB_ID, PLACEHOLDER_NODE_ID } from "./adopt-image.ts";
+import { readFacts } from "./files/image-facts.ts";
+import { ReplicatedDatabase } from "./replicated-database.ts";
+import { rowsTable } from "./tables/layout.ts";
 
 /** The most rows that one transaction on an image handles. */
 export const ROWS_AT_ONCE = 5000;

@@ -6,8 +6,8 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { scrub } from "./check/scrub.js";
-import { type ImageFacts, readFacts } from "./files/image-facts.js";
+import { scrub } from "./check/scrub.ts";
+import { type ImageFacts, readFacts } from "./files/image-facts.ts";
 
 /** An error names the damaged part of a checkpoint: 0 is the image, and 1, 2 and so on are files of later changes. */
 const IMAGE_PART = 0;

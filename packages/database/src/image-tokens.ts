@@ -4,13 +4,13 @@
  * ordinary writes, which can be uploaded as an incremental checkpoint.
  */
 import type { RowWrite } from "@patina/base";
-import { queryImage } from "./edit-image.js";
-import { commitRows, deletionsWhere, type Editor, withConnection, withDatabase } from "./image-access.js";
-import { recordKindOf } from "./records/registry.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { decodeKey } from "./rows/row-codec.js";
-import { defaultDatabaseLimits } from "./sqlite/limits.js";
-import { TOKENS } from "./tables/tokens.js";
+import { queryImage } from "./edit-image.ts";
+import { commitRows, deletionsWhere, type Editor, withConnection, withDatabase } from "./image-access.ts";
+import { recordKindOf } from "./records/registry.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { decodeKey } from "./rows/row-codec.ts";
+import { defaultDatabaseLimits } from "./sqlite/limits.ts";
+import { TOKENS } from "./tables/tokens.ts";
 
 /** Returns the ids of the revoked tokens for which the database still has a tombstone. */
 export function revokedTokenIdsIn(path: string): ReadonlySet<string> {

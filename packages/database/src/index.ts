@@ -22,10 +22,10 @@
  *   declared/         checking users' SQL against the schema as it was declared
  *   proof/, testing/  model-based tests, crashes and faults
  */
-export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";
-export type { Repaired } from "./repair.js";
-export { compareSample } from "./check/sample.js";
-export { adoptImage } from "./adopt-image.js";
+export { type Bucket, type BucketRow, readBucket } from "./check/bucket.ts";
+export type { Repaired } from "./repair.ts";
+export { compareSample } from "./check/sample.ts";
+export { adoptImage } from "./adopt-image.ts";
 export {
   createImage,
   deletionsLostToFutureRowsIn,
@@ -35,41 +35,41 @@ export {
   restampImage,
   keepDroppedRows,
   whyRowsViolateSchema,
-} from "./edit-image.js";
-export { copyRevocations, copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.js";
-export { mergeImages, mergeOrigins } from "./merge-images.js";
-export { prepareNextGeneration } from "./next-generation.js";
-export { carryOverLeases, compareLeases, type LeaseComparison } from "./leased-rows.js";
-export { copyTables } from "./copy-tables.js";
-export { schemaAt, type Select, selectIn } from "./copy-source.js";
-export type { CheckpointNote } from "./tables/checkpoint-notes.js";
-export { type Delta, takeDelta } from "./files/delta.js";
-export type { ImageFacts } from "./files/image-facts.js";
-export { convertToImage, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
-export { countRowsSinceCheckpoint, salvage, type SalvagedRow, type SalvageOptions } from "./files/salvage.js";
-export { generationIn } from "./files/identity.js";
-export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.js";
-export { defaultDatabaseLimits } from "./sqlite/limits.js";
-export { MEMBERS_TABLE_NAME } from "./tables/members.js";
-export type { QuarantineCursor } from "./log/quarantine.js";
-export { encodeBody } from "./rows/body-codec.js";
-export { keyIdentity } from "./rows/key-spellings.js";
-export { keyEquals, keyOrder, keyRange } from "./rows/key-sql.js";
-export { decodeKey, encodeKey } from "./rows/row-codec.js";
-export { encodeState, NO_TABLE } from "./rows/state-codec.js";
-export type { Column } from "./tables/column-schema.js";
-export { parseSchema, type Schema } from "./tables/schema.js";
-export type { TableSchema } from "./tables/table-schema.js";
-export { scrub, type ScrubFinding } from "./check/scrub.js";
-export { isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.js";
-export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.js";
-export { isSameValue } from "./tables/affinity.js";
-export { rowsTable } from "./tables/layout.js";
-export { ownerName } from "./rows/role-columns.js";
-export type { RowRewrite } from "./workers/dropped-rows.js";
-export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
-export { WORKERS_TABLE_NAME } from "./tables/workers.js";
-export { isLocalAppsRow, ORDERS } from "./tables/orders.js";
+} from "./edit-image.ts";
+export { copyRevocations, copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.ts";
+export { mergeImages, mergeOrigins } from "./merge-images.ts";
+export { prepareNextGeneration } from "./next-generation.ts";
+export { carryOverLeases, compareLeases, type LeaseComparison } from "./leased-rows.ts";
+export { copyTables } from "./copy-tables.ts";
+export { schemaAt, type Select, selectIn } from "./copy-source.ts";
+export type { CheckpointNote } from "./tables/checkpoint-notes.ts";
+export { type Delta, takeDelta } from "./files/delta.ts";
+export type { ImageFacts } from "./files/image-facts.ts";
+export { convertToImage, leastImageBytes, scrubImage, takeImage } from "./files/image.ts";
+export { countRowsSinceCheckpoint, salvage, type SalvagedRow, type SalvageOptions } from "./files/salvage.ts";
+export { generationIn } from "./files/identity.ts";
+export { type FleetRecord, readFleetRecord, writeFleetRecord } from "./files/fleet-record.ts";
+export { defaultDatabaseLimits } from "./sqlite/limits.ts";
+export { MEMBERS_TABLE_NAME } from "./tables/members.ts";
+export type { QuarantineCursor } from "./log/quarantine.ts";
+export { encodeBody } from "./rows/body-codec.ts";
+export { keyIdentity } from "./rows/key-spellings.ts";
+export { keyEquals, keyOrder, keyRange } from "./rows/key-sql.ts";
+export { decodeKey, encodeKey } from "./rows/row-codec.ts";
+export { encodeState, NO_TABLE } from "./rows/state-codec.ts";
+export type { Column } from "./tables/column-schema.ts";
+export { parseSchema, type Schema } from "./tables/schema.ts";
+export type { TableSchema } from "./tables/table-schema.ts";
+export { scrub, type ScrubFinding } from "./check/scrub.ts";
+export { isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.ts";
+export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.ts";
+export { isSameValue } from "./tables/affinity.ts";
+export { rowsTable } from "./tables/layout.ts";
+export { ownerName } from "./rows/role-columns.ts";
+export type { RowRewrite } from "./workers/dropped-rows.ts";
+export { deletionOf, type WorkerRow } from "./workers/worker-rows.ts";
+export { WORKERS_TABLE_NAME } from "./tables/workers.ts";
+export { isLocalAppsRow, ORDERS } from "./tables/orders.ts";
 export {
   EVENT_ROWS,
   eventEndRow,
@@ -82,9 +82,9 @@ export {
   readEvents,
   type StoredEvent,
   surplusEventDeletions,
-} from "./tables/events.js";
-export { outageDeletion, type OutageKind, outageRow, readOutages } from "./tables/outages.js";
-export { TOKENS } from "./tables/tokens.js";
+} from "./tables/events.ts";
+export { outageDeletion, type OutageKind, outageRow, readOutages } from "./tables/outages.ts";
+export { TOKENS } from "./tables/tokens.ts";
 export {
   HOST_REVOCATIONS,
   readRecord,
@@ -92,19 +92,19 @@ export {
   buildRecordDeletion,
   buildRecordWrite,
   recordsById,
-} from "./tables/access-rows.js";
-export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
-export { ORDER_RECORDS } from "./records/cluster-records.js";
-export { TIME_MS_MAX } from "./records/detail-codecs.js";
-export { recordKindOf } from "./records/registry.js";
-export { compareFiles, differenceText } from "./tables/schema-files.js";
-export { ReplicatedDatabase } from "./replicated-database.js";
-export { sqlError } from "./sqlite/sqlite-error.js";
-export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.js";
-export { PLACEMENT_VIEW, unpublishedTablesWarning } from "./tables/placement-view.js";
-export { schemaLimits } from "./tables/schema-limits.js";
-export { assignmentsOf } from "./sql/assignments.js";
-export { numberParameters } from "./sql/parameters.js";
-export { kindOf } from "./tables/column-kind.js";
-export { convertToColumnType, type TypedColumn } from "./tables/column-value.js";
-export { type TrialResult, TrialRunner } from "./write/trial-runner.js";
+} from "./tables/access-rows.ts";
+export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.ts";
+export { ORDER_RECORDS } from "./records/cluster-records.ts";
+export { TIME_MS_MAX } from "./records/detail-codecs.ts";
+export { recordKindOf } from "./records/registry.ts";
+export { compareFiles, differenceText } from "./tables/schema-files.ts";
+export { ReplicatedDatabase } from "./replicated-database.ts";
+export { sqlError } from "./sqlite/sqlite-error.ts";
+export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.ts";
+export { PLACEMENT_VIEW, unpublishedTablesWarning } from "./tables/placement-view.ts";
+export { schemaLimits } from "./tables/schema-limits.ts";
+export { assignmentsOf } from "./sql/assignments.ts";
+export { numberParameters } from "./sql/parameters.ts";
+export { kindOf } from "./tables/column-kind.ts";
+export { convertToColumnType, type TypedColumn } from "./tables/column-value.ts";
+export { type TrialResult, TrialRunner } from "./write/trial-runner.ts";

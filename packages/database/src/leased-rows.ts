@@ -4,20 +4,20 @@
  */
 import { type Hlc, hlcToMs, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
 import { holderAt, hostsOf, NO_WORKER, removedNodes, rowPrefix, WORKER_COLUMN } from "@patina/endpoints";
-import { readPages, schemaAt, type Select, selectIn } from "./copy-source.js";
-import type { SalvagedRow } from "./files/salvaged-row.js";
-import { commitRows, type Editor, ROWS_AT_ONCE, withDatabase } from "./image-access.js";
-import { ORDER_RECORDS } from "./records/cluster-records.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { encodeKey, rowId } from "./rows/row-codec.js";
-import { quoteName } from "./sql/tokens.js";
-import { isSameValue } from "./tables/affinity.js";
-import { HLC_COLUMN, rowsTable } from "./tables/layout.js";
-import { REGISTRARS_TABLE } from "./tables/registrars.js";
-import { machineTablesOf } from "./tables/schema-plan.js";
-import { parseSchema } from "./tables/schema.js";
-import type { TableSchema } from "./tables/table-schema.js";
-import { WORKERS_TABLE_NAME } from "./tables/workers.js";
+import { readPages, schemaAt, type Select, selectIn } from "./copy-source.ts";
+import type { SalvagedRow } from "./files/salvaged-row.ts";
+import { commitRows, type Editor, ROWS_AT_ONCE, withDatabase } from "./image-access.ts";
+import { ORDER_RECORDS } from "./records/cluster-records.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { encodeKey, rowId } from "./rows/row-codec.ts";
+import { quoteName } from "./sql/tokens.ts";
+import { isSameValue } from "./tables/affinity.ts";
+import { HLC_COLUMN, rowsTable } from "./tables/layout.ts";
+import { REGISTRARS_TABLE } from "./tables/registrars.ts";
+import { machineTablesOf } from "./tables/schema-plan.ts";
+import { parseSchema } from "./tables/schema.ts";
+import type { TableSchema } from "./tables/table-schema.ts";
+import { WORKERS_TABLE_NAME } from "./tables/workers.ts";
 
 type Values = RowWrite["values"];
 

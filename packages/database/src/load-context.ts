@@ -1,14 +1,14 @@
 /** Loads the _context_ of a database that is being opened: the replication state that all its components share. */
 import { HlcClock } from "@patina/base";
-import type { DatabaseOptions } from "./database-options.js";
-import { type DatabaseContext, Engine } from "./engine.js";
-import { Digest } from "./log/digest.js";
-import { GenerationFence } from "./log/generation-fence.js";
-import { Origins } from "./log/origins.js";
-import { Quarantine } from "./log/quarantine.js";
-import { Owners } from "./owners/ownership.js";
-import type { Schema } from "./tables/schema.js";
-import { readDrops } from "./tables/schema-history.js";
+import type { DatabaseOptions } from "./database-options.ts";
+import { type DatabaseContext, Engine } from "./engine.ts";
+import { Digest } from "./log/digest.ts";
+import { GenerationFence } from "./log/generation-fence.ts";
+import { Origins } from "./log/origins.ts";
+import { Quarantine } from "./log/quarantine.ts";
+import { Owners } from "./owners/ownership.ts";
+import type { Schema } from "./tables/schema.ts";
+import { readDrops } from "./tables/schema-history.ts";
 
 /** The parts that the caller has already created. `sql` and `plain` are the two connections to the SQLite file. */
 type GivenParts = Pick<

@@ -3,13 +3,13 @@
  * cannot be uploaded as an incremental checkpoint.
  */
 import type { Hlc } from "@patina/base";
-import { PLACEHOLDER_NODE_ID } from "./adopt-image.js";
-import { copyAllChanges, copyMissingVersions } from "./copy-changes.js";
-import { queryImage } from "./edit-image.js";
-import { readFacts } from "./files/image-facts.js";
-import { openImage, ROWS_AT_ONCE, withConnection, withDatabase } from "./image-access.js";
-import { originsWithMissedDeletions } from "./purged-deletions.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
+import { PLACEHOLDER_NODE_ID } from "./adopt-image.ts";
+import { copyAllChanges, copyMissingVersions } from "./copy-changes.ts";
+import { queryImage } from "./edit-image.ts";
+import { readFacts } from "./files/image-facts.ts";
+import { openImage, ROWS_AT_ONCE, withConnection, withDatabase } from "./image-access.ts";
+import { originsWithMissedDeletions } from "./purged-deletions.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
 
 /** Merges everything, with the same result as replication between two agents. */
 export function mergeImages(targetPath: string, sourcePath: string): void {

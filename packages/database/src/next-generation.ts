@@ -8,15 +8,15 @@
  */
 import { hlcToMs, type RowWrite } from "@patina/base";
 import type { OrderKind } from "@patina/endpoints";
-import { commitRows, deletionsWhere, type Editor, withDatabase } from "./image-access.js";
-import type { RestorePolicy } from "./records/kind.js";
-import { recordKindOf } from "./records/registry.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
-import { MEMBERS_TABLE } from "./tables/members.js";
-import { ORDERS } from "./tables/orders.js";
-import { TOKENS } from "./tables/tokens.js";
-import { deletionOf } from "./workers/worker-rows.js";
+import { commitRows, deletionsWhere, type Editor, withDatabase } from "./image-access.ts";
+import type { RestorePolicy } from "./records/kind.ts";
+import { recordKindOf } from "./records/registry.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.ts";
+import { MEMBERS_TABLE } from "./tables/members.ts";
+import { ORDERS } from "./tables/orders.ts";
+import { TOKENS } from "./tables/tokens.ts";
+import { deletionOf } from "./workers/worker-rows.ts";
 
 /** The cluster's current state, which a restore carries over into the next generation. */
 export interface CarriedOverState extends Editor {

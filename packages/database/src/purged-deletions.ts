@@ -6,8 +6,8 @@
  * Each writer (origin) numbers its transactions (versions). A database's `holdings` list the versions that it has.
  */
 import { heldVersions, holdsUpTo, NO_HOLDING, type PurgeRecord, Ranges } from "@patina/base";
-import { ROWS_AT_ONCE } from "./image-access.js";
-import type { ReplicatedDatabase } from "./replicated-database.js";
+import { ROWS_AT_ONCE } from "./image-access.ts";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
 
 /** How much a merge reads from the source at a time. */
 export const BATCH_BYTES = 1 << 20;

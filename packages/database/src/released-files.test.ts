@@ -7,11 +7,11 @@ import { gunzipSync } from "node:zlib";
 import { heldVersions, NO_HOLDING } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { readEvents } from "./tables/events.js";
-import { readMeta } from "./tables/layout.js";
-import { ORDERS } from "./tables/orders.js";
-import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { readEvents } from "./tables/events.ts";
+import { readMeta } from "./tables/layout.ts";
+import { ORDERS } from "./tables/orders.ts";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.ts";
 
 interface ReleasedHost {
   readonly node: string;

@@ -6,8 +6,8 @@ import { readFileSync } from "node:fs";
 import { heldVersions, Ranges } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.ts";
 
 /** The first line is what the release itself reported about the file. The rest is SQL. */
 const released = readFileSync(new URL("./testing/format-2.sql", import.meta.url), "utf8");

@@ -6,9 +6,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { readMeta } from "./tables/layout.js";
-import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { readMeta } from "./tables/layout.ts";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.ts";
 
 interface ReleasedHost {
   readonly node: string;

@@ -14,9 +14,9 @@ import { brotliCompressSync, brotliDecompressSync } from "node:zlib";
 import { type Change, must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import type { ReplicatedDatabase } from "./replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.js";
-import { commitEach, evaluateExpressions, type Results, statement, type Sweep, SWEEPS } from "./testing/sweep.js";
+import type { ReplicatedDatabase } from "./replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "./testing/scratch-database.ts";
+import { commitEach, evaluateExpressions, type Results, statement, type Sweep, SWEEPS } from "./testing/sweep.ts";
 
 const RECORDING = new URL("./testing/e1dc80935-values.br", import.meta.url);
 const DIFFERENCES_SHOWN_MAX = 20;

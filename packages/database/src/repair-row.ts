@@ -5,13 +5,13 @@
  */
 import { type ChangedRow, compareStamps, holds, must, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { BucketRow } from "./check/bucket.js";
-import type { ChangeLog } from "./log/change-log.js";
-import type { Digest } from "./log/digest.js";
-import type { Origins } from "./log/origins.js";
-import { decodeKey, rowHash } from "./rows/row-codec.js";
-import { decodeState, encodeState } from "./rows/state-codec.js";
-import { otherSpellingOf, type StoredRow, type TableRows } from "./rows/rows.js";
+import type { BucketRow } from "./check/bucket.ts";
+import type { ChangeLog } from "./log/change-log.ts";
+import type { Digest } from "./log/digest.ts";
+import type { Origins } from "./log/origins.ts";
+import { decodeKey, rowHash } from "./rows/row-codec.ts";
+import { decodeState, encodeState } from "./rows/state-codec.ts";
+import { otherSpellingOf, type StoredRow, type TableRows } from "./rows/rows.ts";
 
 export interface RepairContext {
   readonly db: Database;

@@ -5,12 +5,12 @@
  * and is not replicated, because the peers' rows are already correct.
  */
 import type { ChangedRow } from "@patina/base";
-import type { Bucket, BucketRow } from "./check/bucket.js";
-import type { DatabaseContext } from "./engine.js";
-import { tableUnknown } from "./write/object.js";
-import { rowId } from "./rows/row-codec.js";
-import type { TableRows } from "./rows/rows.js";
-import { type RepairContext, repairRow } from "./repair-row.js";
+import type { Bucket, BucketRow } from "./check/bucket.ts";
+import type { DatabaseContext } from "./engine.ts";
+import { tableUnknown } from "./write/object.ts";
+import { rowId } from "./rows/row-codec.ts";
+import type { TableRows } from "./rows/rows.ts";
+import { type RepairContext, repairRow } from "./repair-row.ts";
 
 export interface Repaired {
   readonly rows: readonly ChangedRow[];

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { AppError, type Change, heldVersions, Ranges, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
-import { defaultDatabaseLimits, type DatabaseLimits } from "./sqlite/limits.js";
-import { scrub } from "./check/scrub.js";
-import { ReplicatedDatabase } from "./replicated-database.js";
+import { defaultDatabaseLimits, type DatabaseLimits } from "./sqlite/limits.ts";
+import { scrub } from "./check/scrub.ts";
+import { ReplicatedDatabase } from "./replicated-database.ts";
 
 const SCHEMA = `
 -- @app app

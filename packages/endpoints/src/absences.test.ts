@@ -1,8 +1,8 @@
 /** When a host that stays away is removed, and whose a row is if hosts share a name. */
 import { expect, test } from "vitest";
-import type { AbsenceRecord } from "./worker-orders.js";
-import { ABSENCE_MS, AbsenceTracker, type AbsentHost } from "./absences.js";
-import { hostOfRow, hostsOf } from "./worker-hosts.js";
+import type { AbsenceRecord } from "./worker-orders.ts";
+import { ABSENCE_MS, AbsenceTracker, type AbsentHost } from "./absences.ts";
+import { hostOfRow, hostsOf } from "./worker-hosts.ts";
 
 const LIMIT_MS = 600_000;
 const DROP_MS = LIMIT_MS + ABSENCE_MS.rowsKept;

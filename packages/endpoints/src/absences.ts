@@ -7,7 +7,7 @@
  *
  * If the host returns at any stage, its own agent clears the record and writes its rows again.
  */
-import { type AbsenceRecord, type Orders, removedNodes } from "./worker-orders.js";
+import { type AbsenceRecord, type Orders, removedNodes } from "./worker-orders.ts";
 
 export interface AbsentHost {
   /** Any identifier that stays the same from one call to the next. */

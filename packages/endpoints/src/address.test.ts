@@ -1,6 +1,6 @@
 /** Which texts are IPv6 addresses. */
 import { expect, test } from "vitest";
-import { isIpv6, parseAddress } from "./address.js";
+import { isIpv6, parseAddress } from "./address.ts";
 
 test.each(["::", "1::", "1:2:3:4:5:6:7::", "::FFFF:10.0.100.1", "1:2:3:4:5:6:1.2.3.4"])("%s is IPv6", (host) => {
   expect(isIpv6(host)).toBe(true);

@@ -1,11 +1,11 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
-import { AppTrouble, countByHealth, isAllFailing } from "./app-health.js";
-import { defaultEndpointRules } from "./endpoint-rules.js";
-import { listMachines } from "./judge.js";
-import { type MachineRow, tagsOf } from "./labels.js";
-import type { OutOfService } from "./out.js";
-import { healthOfRow } from "./row-health.js";
+import { AppTrouble, countByHealth, isAllFailing } from "./app-health.ts";
+import { defaultEndpointRules } from "./endpoint-rules.ts";
+import { listMachines } from "./judge.ts";
+import { type MachineRow, tagsOf } from "./labels.ts";
+import type { OutOfService } from "./out.ts";
+import { healthOfRow } from "./row-health.ts";
 
 const row = (id: string, state: string, tags = ""): MachineRow => ({ id, state, tags, worker: "w", address: "h:1" });
 const [PASSING, STOPPED] = [row("w/file/a", "started"), row("w/file/b", "stopped")];

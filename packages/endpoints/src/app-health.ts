@@ -3,12 +3,12 @@
  * machine is `passing` if it is healthy, and `failing` if it fails a health check. It is `silent` if its state cannot
  * be confirmed, for example because its worker is unreachable.
  */
-import { type EndpointRules, hasAddressValue } from "./endpoint-rules.js";
-import type { ListedMachine } from "./judge.js";
-import { containerOf, shortened, statusOf, writtenStatusOf } from "./machine-status.js";
-import { canFailOpen, type Cause, isFailing } from "./out.js";
-import type { RegionMachines } from "./region-machines.js";
-import { healthOfRow } from "./row-health.js";
+import { type EndpointRules, hasAddressValue } from "./endpoint-rules.ts";
+import type { ListedMachine } from "./judge.ts";
+import { containerOf, shortened, statusOf, writtenStatusOf } from "./machine-status.ts";
+import { canFailOpen, type Cause, isFailing } from "./out.ts";
+import type { RegionMachines } from "./region-machines.ts";
+import { healthOfRow } from "./row-health.ts";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;
 /** Machines that are stopped, drained or in maintenance are not counted. */

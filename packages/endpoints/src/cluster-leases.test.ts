@@ -1,7 +1,7 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.js";
-import { clusterOfSource, LEASE_TICKS, prefixesWithoutLiveLease, type RegistrarState } from "./leases.js";
+import { isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.ts";
+import { clusterOfSource, LEASE_TICKS, prefixesWithoutLiveLease, type RegistrarState } from "./leases.ts";
 
 const WELL = { failing: {}, problems: [] };
 const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };

@@ -14,7 +14,7 @@ import {
   parseRegistrarReport,
   type RegistrarReport,
   type RegistrarState,
-} from "./leases.js";
+} from "./leases.ts";
 
 /**
  * How long pods keep their last known state after their lease is flagged. This covers the replacement of a dead node's

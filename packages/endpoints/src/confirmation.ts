@@ -14,8 +14,8 @@
  * The membership protocol's own flap detection is too coarse for this. It counts only declared deaths, and needs four.
  */
 import { isMajority, isUpFor } from "@patina/base";
-import type { AgentSeen } from "./host-states.js";
-import type { Unconfirmed } from "./out.js";
+import type { AgentSeen } from "./host-states.ts";
+import type { Unconfirmed } from "./out.ts";
 
 /** Another agent of the region, as this one sees it. */
 export interface Peer {

@@ -6,11 +6,11 @@
  * its traffic. Replacements always come from the same region, so demotion never empties a list or moves traffic to
  * another region.
  */
-import { isIpv4, isIpv6 } from "./address.js";
-import type { EndpointBase } from "./fields.js";
-import { type MachineRow, tagsOf, weightOf } from "./labels.js";
-import type { Unconfirmed } from "./out.js";
-import type { RegionMachines } from "./region-machines.js";
+import { isIpv4, isIpv6 } from "./address.ts";
+import type { EndpointBase } from "./fields.ts";
+import { type MachineRow, tagsOf, weightOf } from "./labels.ts";
+import type { Unconfirmed } from "./out.ts";
+import type { RegionMachines } from "./region-machines.ts";
 
 /**
  * The rows that the client will keep, because a replacement that it filters out is of no use. `own-tags` stands for a

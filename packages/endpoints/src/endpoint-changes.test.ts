@@ -1,7 +1,7 @@
 /** Which changes an undo of the last disruption has to cover. */
 import { expect, test } from "vitest";
-import { lastDisruption } from "./endpoint-changes.js";
-import type { HistoryChange, MachineState } from "./history.js";
+import { lastDisruption } from "./endpoint-changes.ts";
+import type { HistoryChange, MachineState } from "./history.ts";
 
 /** Each write is `SECOND ID [STATE [HOST]]`, the oldest first. Without a state, it deletes the machine. */
 function historyOf(writes: string): HistoryChange[] {

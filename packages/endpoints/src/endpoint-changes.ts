@@ -3,9 +3,9 @@
  * or changed its address, and which changes belong to one deployment, so that they can be reported or reverted
  * together.
  */
-import { parseAddress } from "./address.js";
-import type { HistoryChange, MachineState } from "./history.js";
-import type { EndpointRules } from "./endpoint-rules.js";
+import { parseAddress } from "./address.ts";
+import type { HistoryChange, MachineState } from "./history.ts";
+import type { EndpointRules } from "./endpoint-rules.ts";
 
 /** Changes of one app count as one deployment unless a longer pause than this separates them. */
 export const DEPLOY_PAUSE_MS = 120_000;

@@ -3,8 +3,8 @@
  * their own tables, so the configured `EndpointRules` say which columns to read. By default, the row
  * `{ id: "web-1", state: "started", address: "10.0.0.7:80" }` is a started machine with a valid address.
  */
-import { type Address, parseAddress } from "./address.js";
-import type { MachineRow } from "./labels.js";
+import { type Address, parseAddress } from "./address.ts";
+import type { MachineRow } from "./labels.ts";
 
 export interface EndpointRules {
   /** The column with a machine's `HOST` or `HOST:PORT`. */

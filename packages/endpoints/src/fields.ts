@@ -3,7 +3,7 @@
  * and the columns that agents send each other for endpoint lists are all derived from the table. To add a field that
  * comes from the machine's row, agents need only a new entry with a `read` function.
  */
-import { type MachineRow, tagsOf, weightOf, WEIGHTS } from "./labels.js";
+import { type MachineRow, tagsOf, weightOf, WEIGHTS } from "./labels.ts";
 
 /** The types of values, by the names that the table uses. */
 export interface FieldKinds {

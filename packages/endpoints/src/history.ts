@@ -2,9 +2,9 @@
  * Types and helper functions for the change history of an app's machines. Each region records its own history, and a
  * router merges those of several regions. Times are ISO 8601 in UTC, so they sort as text.
  */
-import { type MachineRow, WEIGHTS } from "./labels.js";
-import { type ContainerLabel, containerOf, statusOf, statusText } from "./machine-status.js";
-import { failedCheckOutput } from "./out.js";
+import { type MachineRow, WEIGHTS } from "./labels.ts";
+import { type ContainerLabel, containerOf, statusOf, statusText } from "./machine-status.ts";
+import { failedCheckOutput } from "./out.ts";
 
 export interface MachineState {
   readonly state: string;

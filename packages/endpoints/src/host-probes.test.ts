@@ -1,6 +1,6 @@
 /** Whom an agent asks at the API port, and what it concludes. */
 import { beforeEach, expect, test } from "vitest";
-import { HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.js";
+import { HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.ts";
 
 let nowMs: number;
 let result: ProbeResult;

@@ -3,8 +3,8 @@
  * moves between regions, weights, and the regions' shares of the traffic. HTTP, DNS, xDS and the Consul API all use it,
  * so that they agree. It must not read a clock or the database: callers pass in the facts and the time.
  */
-export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.js";
-export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
+export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.ts";
+export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.ts";
 export {
   type AppHealth,
   AppTrouble,
@@ -16,10 +16,10 @@ export {
   HEALTHS,
   isAllFailing,
   NO_MACHINES,
-} from "./app-health.js";
-export { type Holders, isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.js";
-export { type Peer, UnconfirmedWorkerDetector } from "./confirmation.js";
-export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
+} from "./app-health.ts";
+export { type Holders, isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.ts";
+export { type Peer, UnconfirmedWorkerDetector } from "./confirmation.ts";
+export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.ts";
 export {
   type ChangedMachines,
   countEffect,
@@ -29,9 +29,9 @@ export {
   lastDisruption,
   NONE_CHANGED,
   startedStateOf,
-} from "./endpoint-changes.js";
-export { defaultEndpointRules, type EndpointRules, machineIdOf, readColumn } from "./endpoint-rules.js";
-export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
+} from "./endpoint-changes.ts";
+export { defaultEndpointRules, type EndpointRules, machineIdOf, readColumn } from "./endpoint-rules.ts";
+export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.ts";
 export {
   changeBetween,
   changeText,
@@ -47,11 +47,11 @@ export {
   type MachineState,
   mergeHistories,
   type PastMachines,
-} from "./history.js";
-export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.js";
-export { hasUnconfirmed } from "./demotion.js";
-export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.js";
-export { demotedRows, type ListedMachine, listMachines } from "./judge.js";
+} from "./history.ts";
+export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.ts";
+export { hasUnconfirmed } from "./demotion.ts";
+export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.ts";
+export { demotedRows, type ListedMachine, listMachines } from "./judge.ts";
 export {
   FAILING_TAG,
   hasFailingTag,
@@ -65,7 +65,7 @@ export {
   WEIGHT_TAG,
   weightOf,
   WEIGHTS,
-} from "./labels.js";
+} from "./labels.ts";
 export {
   clusterOfSource,
   couldCoverPods,
@@ -80,9 +80,9 @@ export {
   SCHEDULER_LEASES_MAX,
   sourceOfCluster,
   WORKER_SOURCES,
-} from "./leases.js";
-export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.js";
-export { locateMachines } from "./machine-locations.js";
+} from "./leases.ts";
+export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.ts";
+export { locateMachines } from "./machine-locations.ts";
 export {
   type ContainerLabel,
   containerOf,
@@ -92,7 +92,7 @@ export {
   STATUSES,
   statusText,
   writtenStatusOf,
-} from "./machine-status.js";
+} from "./machine-status.ts";
 export {
   areAboutSameMachine,
   currentRegionOf,
@@ -103,7 +103,7 @@ export {
   type RegionNote,
   regionOfCreation,
   withTrustedCopies,
-} from "./move-notes.js";
+} from "./move-notes.ts";
 export {
   canFailOpen,
   type Cause,
@@ -113,11 +113,11 @@ export {
   REASON_TEXTS,
   type Unconfirmed,
   UNCONFIRMED_TEXTS,
-} from "./out.js";
-export { type Down, type Outage, type OutageObservation, OutageRateLimit, outageWrites } from "./outages.js";
-export type { Contact, DownWorkers, RegionMachines } from "./region-machines.js";
-export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
-export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.js";
+} from "./out.ts";
+export { type Down, type Outage, type OutageObservation, OutageRateLimit, outageWrites } from "./outages.ts";
+export type { Contact, DownWorkers, RegionMachines } from "./region-machines.ts";
+export { isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.ts";
+export { type Roll, ROLL_CALL, RollCall, Rolls } from "./router-rolls.ts";
 export {
   assessRow,
   explainIfUnhealthy,
@@ -125,12 +125,12 @@ export {
   rowOutOfServiceReason,
   statusOfRow,
   WORKER_COLUMN,
-} from "./row-health.js";
-export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.js";
-export { isLastingFailure, type SourceRead, SourceReads } from "./source-reads.js";
-export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";
-export { truncateMachines } from "./truncate.js";
-export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
+} from "./row-health.ts";
+export { type RegionShare, SHARE_TEXTS, sharesOf, type SteeredRegion } from "./shares.ts";
+export { isLastingFailure, type SourceRead, SourceReads } from "./source-reads.ts";
+export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.ts";
+export { truncateMachines } from "./truncate.ts";
+export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.ts";
 export {
   claimantsOfRow,
   holderAt,
@@ -139,7 +139,7 @@ export {
   type NamedHost,
   previousHolder,
   withTakeover,
-} from "./worker-hosts.js";
+} from "./worker-hosts.ts";
 export {
   type AbsenceRecord,
   administrativeExclusion,
@@ -150,4 +150,4 @@ export {
   removedNodes,
   replacedNodes,
   WHOLE_REGION,
-} from "./worker-orders.js";
+} from "./worker-orders.ts";

@@ -1,11 +1,11 @@
 /** The endpoints of an app, from the regions' answers. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { isIpv6, parseAddress } from "./address.js";
-import { defaultEndpointRules } from "./endpoint-rules.js";
-import { type ListedMachine, listMachines } from "./judge.js";
-import type { MachineRow } from "./labels.js";
-import type { RegionMachines } from "./region-machines.js";
+import { isIpv6, parseAddress } from "./address.ts";
+import { defaultEndpointRules } from "./endpoint-rules.ts";
+import { type ListedMachine, listMachines } from "./judge.ts";
+import type { MachineRow } from "./labels.ts";
+import type { RegionMachines } from "./region-machines.ts";
 
 const machine = (id: string, worker: string, more: MachineRow = {}): MachineRow => {
   return { id, worker, state: "started", address: "10.0.0.1:80", ...more };

@@ -9,14 +9,14 @@
  *
  * Ordering and filtering for a particular client happen later.
  */
-import { type ClientFilter, findDemoted, hasUnconfirmed, SUSPECTED } from "./demotion.js";
-import { addressOf, type EndpointRules, isStartedRow } from "./endpoint-rules.js";
-import type { EndpointBase } from "./fields.js";
-import type { MachineRow } from "./labels.js";
-import { type LocatedMachine, locateMachines } from "./machine-locations.js";
-import { canFailOpen, failedCheckOutput, isMerelyUnreached, type OutOfService, type Reason } from "./out.js";
-import type { RegionMachines } from "./region-machines.js";
-import { assessRow } from "./row-health.js";
+import { type ClientFilter, findDemoted, hasUnconfirmed, SUSPECTED } from "./demotion.ts";
+import { addressOf, type EndpointRules, isStartedRow } from "./endpoint-rules.ts";
+import type { EndpointBase } from "./fields.ts";
+import type { MachineRow } from "./labels.ts";
+import { type LocatedMachine, locateMachines } from "./machine-locations.ts";
+import { canFailOpen, failedCheckOutput, isMerelyUnreached, type OutOfService, type Reason } from "./out.ts";
+import type { RegionMachines } from "./region-machines.ts";
+import { assessRow } from "./row-health.ts";
 
 export interface ListedMachine extends EndpointBase {
   readonly row: MachineRow;

@@ -1,6 +1,6 @@
 /** A stored zero keeps meaning "not set", and can be told from a missing weight. */
 import { expect, test } from "vitest";
-import { hasIgnoredZeroWeight, weightOf } from "./labels.js";
+import { hasIgnoredZeroWeight, weightOf } from "./labels.ts";
 
 test.each([
   [{}, 1, false],

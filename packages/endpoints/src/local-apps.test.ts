@@ -1,6 +1,6 @@
 /** Tests which apps a list of names and patterns declares local. */
 import { expect, test } from "vitest";
-import { LOCAL_PATTERN, LocalApps } from "./local-apps.js";
+import { LOCAL_PATTERN, LocalApps } from "./local-apps.ts";
 
 test.each([
   ["db", "db", true],

@@ -3,7 +3,7 @@
  * regions. The responses can differ in age, so a machine that moves from `iad` to `fra` may be in both, or in neither.
  * To settle this, each response includes the region's notes about its recent moves, such as "m1 has gone to fra".
  */
-import type { MachineRow } from "./labels.js";
+import type { MachineRow } from "./labels.ts";
 import {
   areAboutSameMachine,
   currentRegionOf,
@@ -11,8 +11,8 @@ import {
   latestFirst,
   type RegionNote,
   regionOfCreation,
-} from "./move-notes.js";
-import type { DownWorkers, RegionMachines } from "./region-machines.js";
+} from "./move-notes.ts";
+import type { DownWorkers, RegionMachines } from "./region-machines.ts";
 
 export interface LocatedMachine {
   readonly region: string;

@@ -1,12 +1,12 @@
 /** The words for a machine, from rows of this release's registrar, of an earlier one, and of users. */
 import { expect, test } from "vitest";
-import { exampleAmong } from "./app-health.js";
-import { defaultEndpointRules } from "./endpoint-rules.js";
-import { listMachines } from "./judge.js";
-import { type MachineRow, metaOf } from "./labels.js";
-import { containerOf, describingMeta, statusText } from "./machine-status.js";
-import type { OutOfService } from "./out.js";
-import { statusOfRow } from "./row-health.js";
+import { exampleAmong } from "./app-health.ts";
+import { defaultEndpointRules } from "./endpoint-rules.ts";
+import { listMachines } from "./judge.ts";
+import { type MachineRow, metaOf } from "./labels.ts";
+import { containerOf, describingMeta, statusText } from "./machine-status.ts";
+import type { OutOfService } from "./out.ts";
+import { statusOfRow } from "./row-health.ts";
 
 const ID = "w/docker/c";
 const STOPPED = { id: ID, worker: "w", state: "stopped", address: "10.0.0.1:80" };

@@ -7,8 +7,8 @@
  * are described from their state, their tags and the registrar's report.
  */
 import { printable } from "@patina/base";
-import { type MachineRow, STATUS_KEY, STATUS_PATTERN, wholeMetaOf } from "./labels.js";
-import { canFailOpen, isFailing, type Reason, REASON_TEXTS } from "./out.js";
+import { type MachineRow, STATUS_KEY, STATUS_PATTERN, wholeMetaOf } from "./labels.ts";
+import { canFailOpen, isFailing, type Reason, REASON_TEXTS } from "./out.ts";
 
 export const STATUSES = ["starting", "healthy", "failing", "stopped"] as const;
 export type Status = (typeof STATUSES)[number];

@@ -11,7 +11,7 @@
  * The machine's latest note says which region's row counts. A reader therefore finds the machine exactly once, even if
  * it combines an old response from one region with a new response from another.
  */
-import type { MachineRow } from "./labels.js";
+import type { MachineRow } from "./labels.ts";
 
 export interface MoveNote {
   /** The move's number, which is higher than that of every earlier move of this machine id. */

@@ -1,10 +1,10 @@
 /** Which machines are the last resort, and which are in no list. */
 import { expect, test } from "vitest";
-import { defaultEndpointRules as rules, machineIdOf } from "./endpoint-rules.js";
-import { listMachines } from "./judge.js";
-import type { RegionMachines } from "./region-machines.js";
-import { explainIfUnhealthy } from "./row-health.js";
-import { type OutOfService, outOfServiceReason } from "./out.js";
+import { defaultEndpointRules as rules, machineIdOf } from "./endpoint-rules.ts";
+import { listMachines } from "./judge.ts";
+import type { RegionMachines } from "./region-machines.ts";
+import { explainIfUnhealthy } from "./row-health.ts";
+import { type OutOfService, outOfServiceReason } from "./out.ts";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
 const region = (out: OutOfService, isDown = false): RegionMachines => {

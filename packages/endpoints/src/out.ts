@@ -5,7 +5,7 @@
  * A region sends these facts with an app's rows, in the field `out`. It adds the failed health checks that registrars
  * have reported.
  */
-import { hasFailingTag, type MachineRow } from "./labels.js";
+import { hasFailingTag, type MachineRow } from "./labels.ts";
 
 /** A reason that keeps all of a worker's machines out of endpoint lists, even if the app has no other machines. */
 export type Exclusion = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";

@@ -1,6 +1,6 @@
 /** What a cluster records of outages, and how few writes that takes. */
 import { expect, test } from "vitest";
-import { type Outage, OUTAGE_LIMITS, OutageRateLimit, outageWrites } from "./outages.js";
+import { type Outage, OUTAGE_LIMITS, OutageRateLimit, outageWrites } from "./outages.ts";
 
 /** A recorder that looks every two seconds. */
 class Cluster {

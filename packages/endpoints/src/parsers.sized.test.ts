@@ -1,7 +1,7 @@
 /** The parsers of machines' addresses survive any input. */
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseAddress } from "./address.js";
+import { parseAddress } from "./address.ts";
 
 const PARSERS: readonly Parser[] = [
   {

@@ -2,9 +2,9 @@
  * Describes what one region reports about one app: the rows of its machines, and the facts that can make a machine
  * unhealthy although its row looks fine, such as a dead worker. Endpoint lists are built from these reports.
  */
-import type { MachineRow } from "./labels.js";
-import type { Moves } from "./move-notes.js";
-import type { OutOfService } from "./out.js";
+import type { MachineRow } from "./labels.ts";
+import type { Moves } from "./move-notes.ts";
+import type { OutOfService } from "./out.ts";
 
 /** The fields of a region's response from which an endpoint list is built. */
 export interface RegionMachines {

@@ -6,9 +6,9 @@
  * nothing about `iad-3`, which may be about to respond too.
  */
 import { isMajority, isMinority, isUpFor } from "@patina/base";
-import { HOST_PROBES } from "./host-probes.js";
-import { countsTowardsMajority, type ObservedHost } from "./host-states.js";
-import type { Roll } from "./router-rolls.js";
+import { HOST_PROBES } from "./host-probes.ts";
+import { countsTowardsMajority, type ObservedHost } from "./host-states.ts";
+import type { Roll } from "./router-rolls.ts";
 
 const [MINORITY, HALF, MAJORITY] = [0, 1, 2];
 

@@ -1,7 +1,7 @@
 /** When an agent tells its region about a registrar. */
 import { expect, test } from "vitest";
-import { couldCoverPods, LEASE_TICKS, type RegistrarState } from "./leases.js";
-import { GATHER_TICKS, isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.js";
+import { couldCoverPods, LEASE_TICKS, type RegistrarState } from "./leases.ts";
+import { GATHER_TICKS, isAmongLapses, RegistrarLeases, UnwrittenLapses } from "./registrar-leases.ts";
 
 const WELL = { failing: {}, problems: [] };
 const running: RegistrarState = { source: "file", isLapsed: false, boot: "b1", report: JSON.stringify(WELL) };

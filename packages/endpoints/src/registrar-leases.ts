@@ -13,7 +13,7 @@ import {
   type RegistrarReport,
   type RegistrarState,
   WORKER_SOURCES,
-} from "./leases.js";
+} from "./leases.ts";
 
 const AGENT_START_TICK = 0;
 

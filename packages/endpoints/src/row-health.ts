@@ -13,9 +13,9 @@ import {
   isStartedRow,
   machineIdOf,
   readColumn,
-} from "./endpoint-rules.js";
-import type { MachineRow } from "./labels.js";
-import { type MachineStatus, statusOf } from "./machine-status.js";
+} from "./endpoint-rules.ts";
+import type { MachineRow } from "./labels.ts";
+import { type MachineStatus, statusOf } from "./machine-status.ts";
 import {
   type Cause,
   failedCheckOutput,
@@ -24,8 +24,8 @@ import {
   type Reason,
   REASON_TEXTS,
   outOfServiceReason,
-} from "./out.js";
-import type { DownWorkers, RegionMachines } from "./region-machines.js";
+} from "./out.ts";
+import type { DownWorkers, RegionMachines } from "./region-machines.ts";
 
 /** The column that names the worker in tables that do not say which one does. */
 export const WORKER_COLUMN = "worker";

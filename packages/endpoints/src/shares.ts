@@ -7,9 +7,9 @@
  * client. Suppose that only 2 of iad's 10 machines work. iad gets 2 seats and fra adds 3, so their shares are 40% and
  * 60%.
  */
-import type { ListedMachine } from "./judge.js";
-import { canFailOpen, isFailing, isMerelyUnreached, type OutOfService } from "./out.js";
-import type { Contact } from "./region-machines.js";
+import type { ListedMachine } from "./judge.ts";
+import { canFailOpen, isFailing, isMerelyUnreached, type OutOfService } from "./out.ts";
+import type { Contact } from "./region-machines.ts";
 
 /** A region as one client sees it. */
 export interface SteeredRegion {

@@ -1,7 +1,7 @@
 /** How long an agent remembers that a registrar cannot read its source. */
 import { expect, test } from "vitest";
-import { LEASE_TICKS } from "./leases.js";
-import { isLastingFailure, SOURCE_READS_MAX, SourceReads } from "./source-reads.js";
+import { LEASE_TICKS } from "./leases.ts";
+import { isLastingFailure, SOURCE_READS_MAX, SourceReads } from "./source-reads.ts";
 
 const failure = { error: "cannot read its containers", seconds: 0 };
 

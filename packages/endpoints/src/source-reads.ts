@@ -4,7 +4,7 @@
  * A failure must not travel with the lease, because a renewal makes the source's rows healthy, also at agents that
  * ignore a new field. It is therefore only kept in memory, and is forgotten soon after its registrar stops repeating it.
  */
-import { LEASE_TICKS } from "./leases.js";
+import { LEASE_TICKS } from "./leases.ts";
 
 /** The most sources that are remembered. Each Kubernetes namespace can be one. The longest silent is forgotten first. */
 export const SOURCE_READS_MAX = 256;

@@ -5,11 +5,11 @@
  * picked in rounds, one per tag in each round. For example, with 500 machines tagged `replica` and one tagged
  * `primary`, the first round picks one of each, so a client that filters by `primary` still finds its machine.
  */
-import { type EndpointRules, isStartedRow, readColumn } from "./endpoint-rules.js";
-import { type MachineRow, tagsOf } from "./labels.js";
-import { canFailOpen } from "./out.js";
-import type { RegionMachines } from "./region-machines.js";
-import { assessRow } from "./row-health.js";
+import { type EndpointRules, isStartedRow, readColumn } from "./endpoint-rules.ts";
+import { type MachineRow, tagsOf } from "./labels.ts";
+import { canFailOpen } from "./out.ts";
+import type { RegionMachines } from "./region-machines.ts";
+import { assessRow } from "./row-health.ts";
 
 type AppInRegion = Omit<RegionMachines, "region">;
 

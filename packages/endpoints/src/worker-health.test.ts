@@ -1,9 +1,9 @@
 /** When the machines of a worker count as unreachable. */
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ProbeVerdict } from "./host-probes.js";
-import type { AgentSeen } from "./host-states.js";
-import type { Roll } from "./router-rolls.js";
-import { type Witnesses, WorkerHealth } from "./worker-health.js";
+import type { ProbeVerdict } from "./host-probes.ts";
+import type { AgentSeen } from "./host-states.ts";
+import type { Roll } from "./router-rolls.ts";
+import { type Witnesses, WorkerHealth } from "./worker-health.ts";
 
 let health: WorkerHealth;
 beforeEach(() => (health = new WorkerHealth()));

@@ -8,7 +8,7 @@
  * 1. Gossip and the routers' roll call give a first verdict. Absences, and with them all removals, follow only this.
  * 2. Without a majority, a probe of the host's API port may change `silent` to `doubted`, or the reverse.
  */
-import type { ProbeVerdict } from "./host-probes.js";
+import type { ProbeVerdict } from "./host-probes.ts";
 import {
   type AgentSeen,
   HOST_STATES,
@@ -19,10 +19,10 @@ import {
   type ObservedHost,
   type Presence,
   stateOf,
-} from "./host-states.js";
-import type { Exclusion } from "./out.js";
-import { isSeenOnlyByRouters, RegionReach } from "./region-reach.js";
-import { type Roll, ROLL_CALL } from "./router-rolls.js";
+} from "./host-states.ts";
+import type { Exclusion } from "./out.ts";
+import { isSeenOnlyByRouters, RegionReach } from "./region-reach.ts";
+import { type Roll, ROLL_CALL } from "./router-rolls.ts";
 
 /** Workers without a running agent. */
 export type WorkersDown = ReadonlyMap<string, Absence>;

@@ -7,7 +7,7 @@
  * For example, host A is `iad-3` until it dies, and host B takes the name over at 10:00. A row of `iad-3` that A wrote
  * stays A's. If another worker wrote the row, it is A's if that was before 10:00, and otherwise B's.
  */
-import type { Orders } from "./worker-orders.js";
+import type { Orders } from "./worker-orders.ts";
 
 export interface NamedHost {
   /** Normally one node. Nodes without a name record cannot be told apart, so together they count as the oldest host. */

@@ -1,6 +1,6 @@
 /** What follows from drains and removals. */
 import { expect, test } from "vitest";
-import { administrativeExclusion, replacedNodes } from "./worker-orders.js";
+import { administrativeExclusion, replacedNodes } from "./worker-orders.ts";
 
 const order = <T>(detail: T) => ({ detail, atMs: 0 });
 

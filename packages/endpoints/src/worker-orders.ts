@@ -6,7 +6,7 @@
  * Orders are filed under a worker's name, such as `iad-3`. Several hosts can have had that name, each with its own node
  * id. For example, a drained worker has the orders `{ drain: { detail: undefined, atMs } }`.
  */
-import type { Exclusion } from "./out.js";
+import type { Exclusion } from "./out.ts";
 
 /** Orders for the whole region have this in place of a worker's name. */
 export const WHOLE_REGION = "";

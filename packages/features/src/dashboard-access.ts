@@ -1,8 +1,8 @@
 /** Decides whether an agent serves the web dashboard. The same rules apply to its files and to its data. */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import type { RegionalContext } from "./context.js";
-import { notConfigured } from "./on-demand.js";
+import type { RegionalContext } from "./context.ts";
+import { notConfigured } from "./on-demand.ts";
 
 export const uiSections = {
   ui: z

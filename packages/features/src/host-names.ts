@@ -9,8 +9,8 @@
  */
 import { lookup } from "node:dns/promises";
 import { FairShares } from "@patina/base";
-import { type Job, LookupScheduler } from "./lookup-turns.js";
-import type { AddressRewriter } from "./own-name.js";
+import { type Job, LookupScheduler } from "./lookup-turns.ts";
+import type { AddressRewriter } from "./own-name.ts";
 
 /** Tells the lookup queue which app a lookup is for, and how to prioritise it. */
 export interface LookupTurn {

@@ -5,5 +5,5 @@
  * code that several features share. A feature must not import another feature, or apply its own rules to decide which
  * machines get traffic.
  */
-export type { GlobalContext, RegionalContext, RegionRequests } from "./context.js";
-export { catalogOnDemand, type CatalogParts } from "./on-demand.js";
+export type { GlobalContext, RegionalContext, RegionRequests } from "./context.ts";
+export { catalogOnDemand, type CatalogParts } from "./on-demand.ts";

@@ -1,6 +1,6 @@
 /** Whose lookups run while others time out. */
 import { expect, test } from "vitest";
-import { LookupScheduler } from "./lookup-turns.js";
+import { LookupScheduler } from "./lookup-turns.ts";
 
 test("apps whose lookups time out have one place together, and take turns at it", async () => {
   const turns = new LookupScheduler();

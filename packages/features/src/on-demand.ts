@@ -9,7 +9,7 @@ import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import { Catalog, defaultCatalogLimits } from "@patina/view";
-import type { CatalogSource, FollowedCatalog } from "./context.js";
+import type { CatalogSource, FollowedCatalog } from "./context.ts";
 
 /** Returns a function that calls `make` on first use, and then always returns the same result. */
 export function lazy<T>(make: () => Promise<T>): () => Promise<T> {

@@ -7,9 +7,9 @@
  * `replication` package, sends the messages.
  */
 import { type NodeId, type Now, type OriginId, type Ranges, type Rng } from "@patina/base";
-import type { GossipConfig } from "./config.js";
-import type { OriginRanges } from "./frame.js";
-import { OpenRequests } from "./open-requests.js";
+import type { GossipConfig } from "./config.ts";
+import type { OriginRanges } from "./frame.ts";
+import { OpenRequests } from "./open-requests.ts";
 
 export class AntiEntropy {
   readonly #config: GossipConfig;

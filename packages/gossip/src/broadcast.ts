@@ -8,7 +8,7 @@
  * 2 ms, which starts another window. If that window stays empty, the next change is sent at once again.
  */
 import { type Change, changeBytes } from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { GossipConfig } from "./config.ts";
 
 export interface BroadcastStep {
   /** Changes to push now, one frame per batch. */

@@ -7,8 +7,8 @@
  * accepted even if the pool is full, because all later versions are waiting for it.
  */
 import { type Change, changeBytes, type OriginId, Ranges } from "@patina/base";
-import type { GossipConfig } from "./config.js";
-import type { ReorderBuffer } from "./reorder-buffer.js";
+import type { GossipConfig } from "./config.ts";
+import type { ReorderBuffer } from "./reorder-buffer.ts";
 
 export class BufferPool {
   readonly #config: GossipConfig;

@@ -4,7 +4,7 @@
  * before it sends or applies them. Replication uses one instance for local commits, and another for received frames.
  */
 import type { Now } from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { GossipConfig } from "./config.ts";
 
 export class BusyDetector {
   readonly #config: GossipConfig;

@@ -14,10 +14,10 @@ import {
 } from "@patina/base";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { AntiEntropy } from "./anti-entropy.js";
-import { Broadcast, packChanges } from "./broadcast.js";
-import { testGossipConfig as config } from "./config.js";
-import { hasVersionsBeyond, versionsToRequest } from "./need.js";
+import { AntiEntropy } from "./anti-entropy.ts";
+import { Broadcast, packChanges } from "./broadcast.ts";
+import { testGossipConfig as config } from "./config.ts";
+import { hasVersionsBeyond, versionsToRequest } from "./need.ts";
 
 const ranges = fc
   .array(fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(6)), { maxLength: 5 })

@@ -20,7 +20,7 @@ import {
   writeHeads,
   writeHoldings,
 } from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { GossipConfig } from "./config.ts";
 import {
   CURSOR_BYTES_MAX,
   readChanges,
@@ -38,10 +38,10 @@ import {
   writeOriginRanges,
   writePiece,
   writeStart,
-} from "./frame-fields.js";
-import { kindOfTypeByte, OPTIONAL_FROM, typeByteOfKind } from "./frame-type-byte.js";
-import type { Frame, UnknownFrame } from "./frame.js";
-import { readMarkFrame, writeMarkFrame } from "./mark-codec.js";
+} from "./frame-fields.ts";
+import { kindOfTypeByte, OPTIONAL_FROM, typeByteOfKind } from "./frame-type-byte.ts";
+import type { Frame, UnknownFrame } from "./frame.ts";
+import { readMarkFrame, writeMarkFrame } from "./mark-codec.ts";
 
 // The lengths, in hex digits, of the hash of a member's versions and of the digest of its rows.
 const HASH_HEX = 16;

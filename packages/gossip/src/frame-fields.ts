@@ -22,8 +22,8 @@ import {
   writeHoldings,
   writeRanges,
 } from "@patina/base";
-import type { GossipConfig } from "./config.js";
-import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, ProcessStart } from "./frame.js";
+import type { GossipConfig } from "./config.ts";
+import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, ProcessStart } from "./frame.ts";
 
 const NAME_BYTES_MAX = 256;
 const ADDRESS_BYTES_MAX = 256;

@@ -6,9 +6,9 @@ import { HLC_MAX, MalformedError, must, type Range, Ranges, Rng } from "@patina/
 import { FUZZ_TEST, mutateBytes, randomBytes, searchOf, sized, weightMax, weightOf } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { defaultGossipConfig, testGossipConfig } from "./config.js";
-import { decodeFrame, encodeFrame } from "./frame-codec.js";
-import type { Frame } from "./frame.js";
+import { defaultGossipConfig, testGossipConfig } from "./config.ts";
+import { decodeFrame, encodeFrame } from "./frame-codec.ts";
+import type { Frame } from "./frame.ts";
 
 const CASES = sized(30_000, 300_000);
 

@@ -2,7 +2,7 @@
  * Maps the kinds of replication frame to the byte that starts each encoded frame, and back. For example, `changes` is 1
  * and `start` is 128. Agents of different releases must agree on these numbers, so the lists may only grow at the end.
  */
-import type { Frame } from "./frame.js";
+import type { Frame } from "./frame.ts";
 
 /** The frames that every member must understand. A frame's type byte is its index in this list. */
 const KINDS = [

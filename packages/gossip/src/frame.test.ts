@@ -1,9 +1,9 @@
 /** Frames keep their documented bytes, and malformed bytes only throw MalformedError. */
 import { ByteWriter, MalformedError, Ranges } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { testGossipConfig as config } from "./config.js";
-import { decodeFrame, encodeFrame } from "./frame-codec.js";
-import type { Frame } from "./frame.js";
+import { testGossipConfig as config } from "./config.ts";
+import { decodeFrame, encodeFrame } from "./frame-codec.ts";
+import type { Frame } from "./frame.ts";
 
 describe("frames", () => {
   const origin = "0a".repeat(24);

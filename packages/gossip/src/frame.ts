@@ -8,9 +8,9 @@
  * `Heads` gives the latest version of each origin. A frame named `x-want` requests a frame `x`.
  */
 import type { Change, ClusterId, Heads, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
-import type { ProtocolRange } from "./protocol-range.js";
-import type { PurgeFrame } from "./purge-frames.js";
-import type { ComparisonFrame, PushFrame } from "./sync-frames.js";
+import type { ProtocolRange } from "./protocol-range.ts";
+import type { PurgeFrame } from "./purge-frames.ts";
+import type { ComparisonFrame, PushFrame } from "./sync-frames.ts";
 
 export type Frame =
   | PushFrame // Spreads new writes. Rows travel in its `changes` frames.

@@ -12,7 +12,7 @@
  *   to anti-entropy.
  */
 import type { Heads, NodeId, Now, OriginId } from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { GossipConfig } from "./config.ts";
 
 /** An origin's versions, up to `head`, that other members have announced and this member lacks. */
 interface MissingVersions {

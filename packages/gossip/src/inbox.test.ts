@@ -4,9 +4,9 @@
 import { type Change, changeBytes, type Holding, withVersions, NO_HOLDING, type OriginId, Ranges } from "@patina/base";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
-import { Inbox } from "./inbox.js";
-import type { Arrival } from "./reorder-buffer.js";
+import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.ts";
+import { Inbox } from "./inbox.ts";
+import type { Arrival } from "./reorder-buffer.ts";
 
 const change = (origin: OriginId, version: number, bytes = 10): Change => {
   return { origin, version, hlc: BigInt(version), body: new Uint8Array(bytes) };

@@ -20,10 +20,10 @@ import {
   type OriginId,
   Ranges,
 } from "@patina/base";
-import { BufferPool } from "./buffer-pool.js";
-import type { GossipConfig } from "./config.js";
-import type { OriginRanges } from "./frame.js";
-import { type Arrival, ReorderBuffer, type SliceRoom, type Turn } from "./reorder-buffer.js";
+import { BufferPool } from "./buffer-pool.ts";
+import type { GossipConfig } from "./config.ts";
+import type { OriginRanges } from "./frame.ts";
+import { type Arrival, ReorderBuffer, type SliceRoom, type Turn } from "./reorder-buffer.ts";
 
 /** One slice of changes that are ready to be applied. */
 export interface Ready {

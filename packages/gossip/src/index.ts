@@ -4,10 +4,10 @@
  * specifies the wire format. This package must not use a socket, a clock or the database, and must never change the
  * encoding of a released frame.
  */
-export { AntiEntropy } from "./anti-entropy.js";
-export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";
-export { RateLimit } from "./rate-limit.js";
-export { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
+export { AntiEntropy } from "./anti-entropy.ts";
+export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.ts";
+export { RateLimit } from "./rate-limit.ts";
+export { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.ts";
 export type {
   Frame,
   OriginLink,
@@ -19,7 +19,7 @@ export type {
   SnapshotPiece,
   ProcessStart,
   UnknownFrame,
-} from "./frame.js";
+} from "./frame.ts";
 export {
   decodeFrame,
   encodeFrame,
@@ -28,15 +28,15 @@ export {
   LINKS_MAX,
   NO_CURSOR,
   NOT_COMPARABLE,
-} from "./frame-codec.js";
-export { BusyDetector } from "./busy-detector.js";
-export { RecentOrigins } from "./recent-origins.js";
-export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
-export { HeadGossip } from "./heads.js";
-export { Inbox, type SliceScope } from "./inbox.js";
-export { hasVersionsBeyond, versionsToRequest } from "./need.js";
-export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
-export { SeenCache } from "./seen-cache.js";
-export { Stability } from "./stability.js";
-export { Topology } from "./topology.js";
-export { LAPSES_MAX, MARKS_MAX } from "./mark-codec.js";
+} from "./frame-codec.ts";
+export { BusyDetector } from "./busy-detector.ts";
+export { RecentOrigins } from "./recent-origins.ts";
+export { groupCount, groupOf, type Interval, intervalOf } from "./groups.ts";
+export { HeadGossip } from "./heads.ts";
+export { Inbox, type SliceScope } from "./inbox.ts";
+export { hasVersionsBeyond, versionsToRequest } from "./need.ts";
+export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.ts";
+export { SeenCache } from "./seen-cache.ts";
+export { Stability } from "./stability.ts";
+export { Topology } from "./topology.ts";
+export { LAPSES_MAX, MARKS_MAX } from "./mark-codec.ts";

@@ -16,7 +16,7 @@ import {
   readHeads,
   writeHeads,
 } from "@patina/base";
-import type { Frame, FreshnessMark, ForwardedLapse } from "./frame.js";
+import type { Frame, FreshnessMark, ForwardedLapse } from "./frame.ts";
 
 type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 

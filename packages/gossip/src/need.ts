@@ -12,7 +12,7 @@ import {
   type Ranges,
   versionsBeyond,
 } from "@patina/base";
-import type { OriginRanges } from "./frame.js";
+import type { OriginRanges } from "./frame.ts";
 
 /**
  * Returns up to `versionsMax` versions that `theirs` has and `mine` lacks, oldest first. `skip` returns the versions to

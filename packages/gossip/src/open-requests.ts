@@ -4,8 +4,8 @@
  * request to peer B leaves them out, until A finishes its response, disconnects or times out.
  */
 import { type NodeId, type Now, type OriginId, Ranges } from "@patina/base";
-import type { GossipConfig } from "./config.js";
-import type { OriginRanges } from "./frame.js";
+import type { GossipConfig } from "./config.ts";
+import type { OriginRanges } from "./frame.ts";
 
 /** The part of a request that concerns one origin. */
 interface OpenRequest {

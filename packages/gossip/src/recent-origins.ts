@@ -5,7 +5,7 @@
  * have changed in the current or previous period of `recentPeriodMs`, and adds one hash of all other origins.
  */
 import { type HeldVersions, type Holdings, truncateToMaxGaps, NO_HOLDING, type Now } from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { GossipConfig } from "./config.ts";
 
 export class RecentOrigins {
   readonly #held: HeldVersions;

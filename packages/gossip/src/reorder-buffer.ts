@@ -7,7 +7,7 @@
  * change 5, the range 6–8 and change 9. Change 12 stays until versions 10 and 11 have arrived.
  */
 import { type Change, changeBytes, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
-import type { OriginRanges } from "./frame.js";
+import type { OriginRanges } from "./frame.ts";
 
 export type Arrival =
   | { readonly kind: "change"; readonly change: Change }

@@ -5,13 +5,13 @@
 import { type Change, hash32, type NodeId, type Now, Ranges } from "@patina/base";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { RateLimit } from "./rate-limit.js";
-import { defaultGossipConfig as config } from "./config.js";
-import { groupCount, groupOf, intervalOf, isWithin } from "./groups.js";
-import { HeadGossip } from "./heads.js";
-import { Inbox, type SliceScope } from "./inbox.js";
-import { SeenCache } from "./seen-cache.js";
-import { Topology } from "./topology.js";
+import { RateLimit } from "./rate-limit.ts";
+import { defaultGossipConfig as config } from "./config.ts";
+import { groupCount, groupOf, intervalOf, isWithin } from "./groups.ts";
+import { HeadGossip } from "./heads.ts";
+import { Inbox, type SliceScope } from "./inbox.ts";
+import { SeenCache } from "./seen-cache.ts";
+import { Topology } from "./topology.ts";
 
 const at = (monotonicMs: number): Now => ({ monotonicMs, wallMs: 0 });
 const nodes = (count: number): NodeId[] =>

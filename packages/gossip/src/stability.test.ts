@@ -1,7 +1,7 @@
 /** Tombstones may be forgotten only when no older write can still arrive anywhere. */
 import { HeldTable, type Holdings, Ranges } from "@patina/base";
 import { expect, test } from "vitest";
-import { Stability } from "./stability.js";
+import { Stability } from "./stability.ts";
 
 const [A, B, C] = ["a", "b", "c"] as const;
 const NOW = { monotonicMs: 0 };

@@ -14,7 +14,7 @@
  * Old reports stay valid, because a replica never loses versions, and a member with a new disk counts as a new replica.
  */
 import { coversHeads, type Heads, type HeldVersions, type Holdings, type Now, type OriginId } from "@patina/base";
-import { ReportRound } from "./report-round.js";
+import { ReportRound } from "./report-round.ts";
 
 /** The result of one round, which becomes stable when a later round confirms it. */
 interface Candidate {

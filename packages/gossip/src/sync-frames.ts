@@ -3,7 +3,7 @@
  * a database that writes, and a version is the number of one of its transactions.
  */
 import type { Change, Heads, Holdings } from "@patina/base";
-import type { Interval } from "./groups.js";
+import type { Interval } from "./groups.ts";
 
 export type PushFrame =
   /** Carries new writes. It is also used for missed writes that the receiver has requested. */

@@ -10,8 +10,8 @@
  * group then notices the gap and requests the change.
  */
 import { hash32, type NodeId } from "@patina/base";
-import type { GossipConfig } from "./config.js";
-import { groupCount, groupOf, type Interval, intervalOf, isWithin } from "./groups.js";
+import type { GossipConfig } from "./config.ts";
+import { groupCount, groupOf, type Interval, intervalOf, isWithin } from "./groups.ts";
 
 export interface Relay {
   readonly to: NodeId;

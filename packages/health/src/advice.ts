@@ -3,8 +3,8 @@
  * of finding has a remedy with placeholders, which are filled in here so that the command runs as printed. For example,
  * `patina workers resume NAME CLUSTER` becomes `patina workers resume iad-2 --region iad`.
  */
-import { GLOBAL } from "./facts.js";
-import { kindOf, MEMBERS as LIST_AGENTS_REMEDY } from "./kinds.js";
+import { GLOBAL } from "./facts.ts";
+import { kindOf, MEMBERS as LIST_AGENTS_REMEDY } from "./kinds.ts";
 
 interface Advice {
   readonly impact: string;

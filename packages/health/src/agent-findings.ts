@@ -3,11 +3,11 @@
  * Some come from what the observer (the command, a router or another agent) saw when it contacted the agent, and others
  * from the agent's own report. One entry of the facts may stand for several agents; `agents` is then their number.
  */
-import type { AgentFacts, ClusterFacts } from "./facts.js";
-import { type Finding, type FindingDetails, findingOf, titleOf } from "./finding.js";
-import { type FindingName, IF_GONE } from "./kinds.js";
-import { hostImpact } from "./traffic.js";
-import { count, duration } from "./words.js";
+import type { AgentFacts, ClusterFacts } from "./facts.ts";
+import { type Finding, type FindingDetails, findingOf, titleOf } from "./finding.ts";
+import { type FindingName, IF_GONE } from "./kinds.ts";
+import { hostImpact } from "./traffic.ts";
+import { count, duration } from "./words.ts";
 
 interface StateDescription {
   readonly name: FindingName;

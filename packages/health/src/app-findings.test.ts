@@ -1,9 +1,9 @@
 /** What people read about apps whose machines are failing or starting. */
 import { expect, test } from "vitest";
-import { tallyOf } from "./app-states.js";
-import type { ClusterFacts, ImpairedApp } from "./facts.js";
-import { summariseMostlyFailing } from "./impaired.js";
-import { findingsForPeople, judgeFleet } from "./judge.js";
+import { tallyOf } from "./app-states.ts";
+import type { ClusterFacts, ImpairedApp } from "./facts.ts";
+import { summariseMostlyFailing } from "./impaired.ts";
+import { findingsForPeople, judgeFleet } from "./judge.ts";
 
 const NONE = tallyOf("iad", {});
 

@@ -7,12 +7,12 @@
  * The summary and a region's list each arrive in a field named `hurt`.
  */
 import { type Cause, CAUSE_TEXTS, type ExampleMachine, statusText } from "@patina/endpoints";
-import { explainCommand } from "./emptied.js";
-import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.js";
-import { conjugateForCount, APPS, type Finding, findingOf } from "./finding.js";
-import { type FindingName, kindOf } from "./kinds.js";
-import { noFailoverSentence } from "./local-app-findings.js";
-import { count, abbreviatedList } from "./words.js";
+import { explainCommand } from "./emptied.ts";
+import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type UnhealthyApps } from "./facts.ts";
+import { conjugateForCount, APPS, type Finding, findingOf } from "./finding.ts";
+import { type FindingName, kindOf } from "./kinds.ts";
+import { noFailoverSentence } from "./local-app-findings.ts";
+import { count, abbreviatedList } from "./words.ts";
 
 const CAUSES_NAMED_MAX = 3;
 /**

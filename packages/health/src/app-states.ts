@@ -4,7 +4,7 @@
  * machine. `AppTally` then summarises many apps for one finding.
  */
 import type { ExampleMachine } from "@patina/endpoints";
-import type { Apps, ImpairedApp } from "./facts.js";
+import type { Apps, ImpairedApp } from "./facts.ts";
 
 /**
  * The states of an app, worst first:

@@ -4,11 +4,11 @@
  * several agents are merged. So that no problem is hidden, a cause must be at least as severe as its effect. Only a
  * lost cluster goes under its cause, `waiting-agents`, without that comparison.
  */
-import { lossFindingName } from "./contact-findings.js";
-import { GLOBAL } from "./facts.js";
-import type { Finding } from "./finding.js";
-import { type FindingName, SEVERITIES } from "./kinds.js";
-import { mergeRepeats } from "./repeated-findings.js";
+import { lossFindingName } from "./contact-findings.ts";
+import { GLOBAL } from "./facts.ts";
+import type { Finding } from "./finding.ts";
+import { type FindingName, SEVERITIES } from "./kinds.ts";
+import { mergeRepeats } from "./repeated-findings.ts";
 
 const BACKUP_SYMPTOMS = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
 /** Pairs of a cause and the findings that it produces in the same cluster. The root causes come first. */

@@ -5,13 +5,13 @@
  *
  * `findingOf` fills in the default severity, title and remedy of the named kind of finding.
  */
-import { agentStateFindings, refusalFindings, selfReportedFindings } from "./agent-findings.js";
-import { contactFindings } from "./contact-findings.js";
-import type { ClusterFacts, Restore } from "./facts.js";
-import { type Finding, findingOf } from "./finding.js";
-import type { FindingName } from "./kinds.js";
-import { hostImpact } from "./traffic.js";
-import { count, duration, shortList } from "./words.js";
+import { agentStateFindings, refusalFindings, selfReportedFindings } from "./agent-findings.ts";
+import { contactFindings } from "./contact-findings.ts";
+import type { ClusterFacts, Restore } from "./facts.ts";
+import { type Finding, findingOf } from "./finding.ts";
+import type { FindingName } from "./kinds.ts";
+import { hostImpact } from "./traffic.ts";
+import { count, duration, shortList } from "./words.ts";
 
 /** How long changes may wait for a backup. This matches the alert PatinaCheckpointBehind. */
 const WAITING_MS_MAX = 60_000;

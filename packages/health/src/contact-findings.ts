@@ -6,10 +6,10 @@
  * - Lost: none of the cluster's agents responds, either to the routers or to whoever gathered the facts.
  * - Silent: the region's heartbeat is overdue. A region can be both lost and silent.
  */
-import { type AgentFacts, type ClusterFacts, GLOBAL } from "./facts.js";
-import { type Finding, findingOf } from "./finding.js";
-import type { FindingName } from "./kinds.js";
-import { duration } from "./words.js";
+import { type AgentFacts, type ClusterFacts, GLOBAL } from "./facts.ts";
+import { type Finding, findingOf } from "./finding.ts";
+import type { FindingName } from "./kinds.ts";
+import { duration } from "./words.ts";
 
 export function contactFindings(facts: ClusterFacts): Finding[] {
   const { cluster, unheardMs: heartbeatAgeMs } = facts;

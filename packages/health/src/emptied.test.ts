@@ -1,8 +1,8 @@
 /** How apps that have just lost their last endpoint are reported. */
 import { expect, test } from "vitest";
-import { AppTally } from "./app-states.js";
-import { byUrgency, summariseEmptied } from "./emptied.js";
-import { judgeFleet } from "./judge.js";
+import { AppTally } from "./app-states.ts";
+import { byUrgency, summariseEmptied } from "./emptied.ts";
+import { judgeFleet } from "./judge.ts";
 
 test("thousands of apps are one note, which names the likely accidents and follows any problem", () => {
   const idle = { agoMs: 5000, deleted: 0, stopped: 1, addressChanged: 0, inDemand: false };

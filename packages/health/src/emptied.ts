@@ -4,12 +4,12 @@
  * intended scale to zero, so the finding is only a note, and expires after 15 minutes.
  */
 import type { ChangedMachines } from "@patina/endpoints";
-import { shellWord } from "./advice.js";
-import type { AppPlace } from "./app-states.js";
-import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
-import { APPS, type Finding, findingOf } from "./finding.js";
-import { noFailoverSentence } from "./local-app-findings.js";
-import { ago, count, duration, number, abbreviatedList } from "./words.js";
+import { shellWord } from "./advice.ts";
+import type { AppPlace } from "./app-states.ts";
+import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.ts";
+import { APPS, type Finding, findingOf } from "./finding.ts";
+import { noFailoverSentence } from "./local-app-findings.ts";
+import { ago, count, duration, number, abbreviatedList } from "./words.ts";
 
 export const EMPTIED_SHOWN_MS = 900_000;
 const NAMED_MAX = 3;

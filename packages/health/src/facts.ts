@@ -7,7 +7,7 @@
  * Each cluster saves backups, called checkpoints, in an object store. A finding is a health warning.
  */
 import type { AppHealth, ChangedMachines, ExampleMachine } from "@patina/endpoints";
-import type { Severity } from "./kinds.js";
+import type { Severity } from "./kinds.ts";
 
 export const GLOBAL = "global";
 

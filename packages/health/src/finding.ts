@@ -3,10 +3,10 @@
  * `findingOf` builds a finding from the defaults of its kind (see `kinds.ts`) and the details of the case. For example,
  * the kind `silent-agent` and the agent `iad-2` give the title "iad-2 in iad does not answer".
  */
-import { adviceOf } from "./advice.js";
-import { GLOBAL } from "./facts.js";
-import { kindOf, type Severity } from "./kinds.js";
-import { count } from "./words.js";
+import { adviceOf } from "./advice.ts";
+import { GLOBAL } from "./facts.ts";
+import { kindOf, type Severity } from "./kinds.ts";
+import { count } from "./words.ts";
 
 export interface Finding {
   readonly name: string;

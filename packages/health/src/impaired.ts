@@ -4,11 +4,11 @@
  * judged separately, because its callers go to its remaining machines, however many are healthy elsewhere.
  */
 import type { AppHealth } from "@patina/endpoints";
-import { explainCommand } from "./emptied.js";
-import type { ImpairedApp, MostlyFailingApps } from "./facts.js";
-import { APPS, conjugateForCount, type Finding, findingOf } from "./finding.js";
-import { kindOf } from "./kinds.js";
-import { abbreviatedList, count, number } from "./words.js";
+import { explainCommand } from "./emptied.ts";
+import type { ImpairedApp, MostlyFailingApps } from "./facts.ts";
+import { APPS, conjugateForCount, type Finding, findingOf } from "./finding.ts";
+import { kindOf } from "./kinds.ts";
+import { abbreviatedList, count, number } from "./words.ts";
 
 /** The most impaired apps that a region lists. */
 export const IMPAIRED_APPS_MAX = 2000;

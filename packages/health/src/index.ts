@@ -4,12 +4,12 @@
  * dashboard and the metrics all use this package, so they apply the same rules. It must not contact an agent or print
  * anything.
  */
-export { adviceOf, clusterFlag, remedyIn, shellWord } from "./advice.js";
-export { REGION_WIDE } from "./agent-findings.js";
-export { causeText } from "./app-findings.js";
-export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
-export { isOfBackup } from "./causes.js";
-export { findingsOfCluster, pendingText } from "./conditions.js";
+export { adviceOf, clusterFlag, remedyIn, shellWord } from "./advice.ts";
+export { REGION_WIDE } from "./agent-findings.ts";
+export { causeText } from "./app-findings.ts";
+export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.ts";
+export { isOfBackup } from "./causes.ts";
+export { findingsOfCluster, pendingText } from "./conditions.ts";
 export {
   byUrgency,
   changedText,
@@ -20,7 +20,7 @@ export {
   summariseEmptied,
   uncheckedText,
   whereEmptied,
-} from "./emptied.js";
+} from "./emptied.ts";
 export {
   type AgentFacts,
   type ClusterFacts,
@@ -30,8 +30,8 @@ export {
   GLOBAL,
   type ImpairedApp,
   type UnhealthyApps,
-} from "./facts.js";
-export { APPS, type Finding, nextStepOf, runbookIn, flattenFindings, workerOf } from "./finding.js";
+} from "./facts.ts";
+export { APPS, type Finding, nextStepOf, runbookIn, flattenFindings, workerOf } from "./finding.ts";
 export {
   failingText,
   healthyText,
@@ -39,12 +39,12 @@ export {
   isMostlyFailing,
   needsFailingNote,
   summariseMostlyFailing,
-} from "./impaired.js";
-export { findingsForPeople, judgeFleet } from "./judge.js";
-export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
-export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.js";
-export { FIRST_WITH_LOCAL_APPS, isAtLeast, isSupported } from "./releases.js";
-export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
-export { routerHostsAmong } from "./router-placement.js";
-export { trafficOfHost, type WorkerTraffic } from "./traffic.js";
-export { ago, backlogText, count, duration, number, abbreviatedList, shortList, whoText } from "./words.js";
+} from "./impaired.ts";
+export { findingsForPeople, judgeFleet } from "./judge.ts";
+export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.ts";
+export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.ts";
+export { FIRST_WITH_LOCAL_APPS, isAtLeast, isSupported } from "./releases.ts";
+export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.ts";
+export { routerHostsAmong } from "./router-placement.ts";
+export { trafficOfHost, type WorkerTraffic } from "./traffic.ts";
+export { ago, backlogText, count, duration, number, abbreviatedList, shortList, whoText } from "./words.ts";

@@ -1,13 +1,13 @@
 /** What the judge finds, in which order, and which findings it shows as one. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { REGION_WIDE } from "./agent-findings.js";
-import { appStateOf, tallyOf } from "./app-states.js";
-import type { AgentFacts, ClusterFacts, UnhealthyApps } from "./facts.js";
-import { flattenFindings } from "./finding.js";
-import { judgeFleet } from "./judge.js";
-import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.js";
-import { factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
+import { REGION_WIDE } from "./agent-findings.ts";
+import { appStateOf, tallyOf } from "./app-states.ts";
+import type { AgentFacts, ClusterFacts, UnhealthyApps } from "./facts.ts";
+import { flattenFindings } from "./finding.ts";
+import { judgeFleet } from "./judge.ts";
+import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.ts";
+import { factsOfRegion, factsOfReport, reportedIn } from "./reports.ts";
 
 const silent = (name: string): AgentFacts => ({ name, state: "silent" });
 const saying = (agent: string, name: FindingName, text: string = name): AgentFacts => ({

@@ -3,17 +3,17 @@
  * problems, warnings and notes of each cluster. `patina status`, the dashboard and the metric `patina_conditions` all
  * show this result, and have no rules of their own.
  */
-import { reportsFailingApps, unhealthyAppFindings } from "./app-findings.js";
-import { nestUnderCauses, severityRank } from "./causes.js";
-import { findingsOfCluster } from "./conditions.js";
-import { emptiedAppFindings } from "./emptied.js";
-import { type FleetFacts, GLOBAL } from "./facts.js";
-import { type Finding, findingOf } from "./finding.js";
-import { mostlyFailingFindings } from "./impaired.js";
-import { KINDS } from "./kinds.js";
-import { localAppFindings } from "./local-app-findings.js";
-import { routerPlacementFindings } from "./router-placement.js";
-import { withFailover } from "./traffic.js";
+import { reportsFailingApps, unhealthyAppFindings } from "./app-findings.ts";
+import { nestUnderCauses, severityRank } from "./causes.ts";
+import { findingsOfCluster } from "./conditions.ts";
+import { emptiedAppFindings } from "./emptied.ts";
+import { type FleetFacts, GLOBAL } from "./facts.ts";
+import { type Finding, findingOf } from "./finding.ts";
+import { mostlyFailingFindings } from "./impaired.ts";
+import { KINDS } from "./kinds.ts";
+import { localAppFindings } from "./local-app-findings.ts";
+import { routerPlacementFindings } from "./router-placement.ts";
+import { withFailover } from "./traffic.ts";
 
 const POSITION_BY_KIND = new Map(Object.keys(KINDS).map((name, position) => [name, position]));
 const FIRST_POSITION = -1;

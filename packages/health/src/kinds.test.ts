@@ -1,7 +1,7 @@
 /** The manual and the table of findings agree. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { KINDS } from "./kinds.js";
+import { KINDS } from "./kinds.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../../ops/${path}`, import.meta.url), "utf8");
 

@@ -1,11 +1,11 @@
 /** How local apps are judged, and when clusters or agents are reported for lacking the rule. */
 import { expect, test } from "vitest";
-import { type AppPlace, appStateOf, AppTally } from "./app-states.js";
-import { emptiedInFleet } from "./emptied.js";
-import type { ClusterFacts, LocalAppsRecord } from "./facts.js";
-import { judgeFleet } from "./judge.js";
-import { agentsBeforeLocalApps, localAppsCommand } from "./local-app-findings.js";
-import { factsOfRegion, factsOfReport } from "./reports.js";
+import { type AppPlace, appStateOf, AppTally } from "./app-states.ts";
+import { emptiedInFleet } from "./emptied.ts";
+import type { ClusterFacts, LocalAppsRecord } from "./facts.ts";
+import { judgeFleet } from "./judge.ts";
+import { agentsBeforeLocalApps, localAppsCommand } from "./local-app-findings.ts";
+import { factsOfRegion, factsOfReport } from "./reports.ts";
 
 const NONE = new AppTally().apps;
 const having = (cluster: string, localApps?: LocalAppsRecord): ClusterFacts => ({ cluster, agents: [], localApps });

@@ -3,12 +3,12 @@
  * in the caller's region, so a cluster can lack a pattern that others have. An agent of an earlier release ignores the
  * record. In both cases, a client can be sent to another region's database.
  */
-import { shellWord } from "./advice.js";
-import { type ClusterFacts, GLOBAL, type SomeNames } from "./facts.js";
-import { conjugateForCount, type Finding, findingOf, titleOf } from "./finding.js";
-import { kindOf } from "./kinds.js";
-import { FIRST_WITH_LOCAL_APPS, isAtLeast } from "./releases.js";
-import { abbreviatedList, shortList } from "./words.js";
+import { shellWord } from "./advice.ts";
+import { type ClusterFacts, GLOBAL, type SomeNames } from "./facts.ts";
+import { conjugateForCount, type Finding, findingOf, titleOf } from "./finding.ts";
+import { kindOf } from "./kinds.ts";
+import { FIRST_WITH_LOCAL_APPS, isAtLeast } from "./releases.ts";
+import { abbreviatedList, shortList } from "./words.ts";
 
 const NAMED_MAX = 5;
 /** The most patterns in a suggested command. If more are missing, the finding names them after that command has run. */

@@ -2,7 +2,7 @@
  * Defines which releases of Patina may run in the same fleet as this one. `patina status` and the dashboard show the
  * warning `old-release` for any older agent.
  */
-import type { Reported } from "./facts.js";
+import type { Reported } from "./facts.ts";
 
 /** The previous release. A running fleet must be upgraded one release at a time. */
 const OLDEST_SUPPORTED = "0.7.0";

@@ -3,10 +3,10 @@
  * cluster report an expiring token, a failing store or a schema conflict in the same words. The operator then sees one
  * entry, such as "iad iad-1, iad-2, iad-3: …", with the original findings nested under it as its `effects`.
  */
-import { REGION_WIDE } from "./agent-findings.js";
-import { type Finding, findingOf, titleOf } from "./finding.js";
-import { type FindingName, kindOf } from "./kinds.js";
-import { abbreviatedList } from "./words.js";
+import { REGION_WIDE } from "./agent-findings.ts";
+import { type Finding, findingOf, titleOf } from "./finding.ts";
+import { type FindingName, kindOf } from "./kinds.ts";
+import { abbreviatedList } from "./words.ts";
 
 const UNREACHABLE_AGENT: FindingName = "silent-agent";
 /** Up to this many unreachable agents are listed separately, because each may have its own cause and remedy. */

@@ -13,9 +13,9 @@ import {
   type SomeNames,
   type UnhealthyApps,
   type Reported,
-} from "./facts.js";
-import { isSupported, oldRelease } from "./releases.js";
-import { count } from "./words.js";
+} from "./facts.ts";
+import { isSupported, oldRelease } from "./releases.ts";
+import { count } from "./words.ts";
 
 interface Readiness {
   readonly version?: string | undefined;

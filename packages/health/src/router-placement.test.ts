@@ -1,7 +1,7 @@
 /** The judge warns of routers in one region only if it knows the region of each. */
 import { expect, test } from "vitest";
-import { judgeFleet } from "./judge.js";
-import { routerHostsAmong } from "./router-placement.js";
+import { judgeFleet } from "./judge.ts";
+import { routerHostsAmong } from "./router-placement.ts";
 
 type Regions = Readonly<Record<string, readonly string[]>>;
 

@@ -5,8 +5,8 @@
  * Routers form a cluster of their own (`GLOBAL`), and have no region. A router's location is therefore known only if it
  * shares a host with a region's worker. The warning appears only if every router's location is known.
  */
-import { type ClusterFacts, GLOBAL } from "./facts.js";
-import { type Finding, findingOf } from "./finding.js";
+import { type ClusterFacts, GLOBAL } from "./facts.ts";
+import { type Finding, findingOf } from "./finding.ts";
 
 /** A loopback address says nothing about where a host is. */
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|(.+\.)?localhost)$/;

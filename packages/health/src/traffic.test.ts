@@ -1,9 +1,9 @@
 /** A finding claims about traffic only what an agent has reported. */
 import { expect, test } from "vitest";
-import type { AgentFacts, ClusterFacts } from "./facts.js";
-import { judgeFleet } from "./judge.js";
-import { factsOfReport } from "./reports.js";
-import { trafficOfHost, type WorkerTraffic } from "./traffic.js";
+import type { AgentFacts, ClusterFacts } from "./facts.ts";
+import { judgeFleet } from "./judge.ts";
+import { factsOfReport } from "./reports.ts";
+import { trafficOfHost, type WorkerTraffic } from "./traffic.ts";
 
 const impactOf = (...clusters: ClusterFacts[]) => judgeFleet({ clusters })[0]?.impact;
 const hostsIn = (...states: string[]) => states.map((state, at) => ({ node: `n${at}`, state }));

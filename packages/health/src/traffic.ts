@@ -2,9 +2,9 @@
  * Says what really happens to the traffic of a host or region that does not answer. That cannot be told from the kind
  * of finding: for example, an agent without any gossip keeps listing the peers that reply at their API port.
  */
-import { type ClusterFacts, GLOBAL } from "./facts.js";
-import type { Finding } from "./finding.js";
-import { hasLocalApps } from "./local-app-findings.js";
+import { type ClusterFacts, GLOBAL } from "./facts.ts";
+import type { Finding } from "./finding.ts";
+import { hasLocalApps } from "./local-app-findings.ts";
 
 const HOST_IMPACTS = {
   listed: "Its machines are still in the endpoint lists",

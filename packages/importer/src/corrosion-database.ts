@@ -8,11 +8,11 @@ import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@pa
 import { API } from "@patina/contract";
 import { parseSchema, quoteName } from "@patina/database";
 import { Database } from "@patina/sqlite";
-import { gapsIn } from "./corrosion-gaps.js";
-import { prune } from "./corrosion-prune.js";
-import { assertRealsAreKept } from "./corrosion-reals.js";
-import { matchTables } from "./corrosion-schema.js";
-import { loadTable, type LoadOptions } from "./load-table.js";
+import { gapsIn } from "./corrosion-gaps.ts";
+import { prune } from "./corrosion-prune.ts";
+import { assertRealsAreKept } from "./corrosion-reals.ts";
+import { matchTables } from "./corrosion-schema.ts";
+import { loadTable, type LoadOptions } from "./load-table.ts";
 
 export interface CopiedTable {
   readonly table: string;

@@ -4,10 +4,10 @@
  * aborts the import, except that `ignoreUnknown` skips fields with unknown names.
  */
 import { AppError } from "@patina/base";
-import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
-import type { CsvRecord } from "./csv-records.js";
-import { errorAtOffset } from "./csv-table.js";
-import { ENCODING_HINT, type ReadOptions } from "./source.js";
+import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.ts";
+import type { CsvRecord } from "./csv-records.ts";
+import { errorAtOffset } from "./csv-table.ts";
+import { ENCODING_HINT, type ReadOptions } from "./source.ts";
 
 /** Decoding replaces invalid bytes by this character. Importing it would lose data unnoticed. */
 export const REPLACEMENT_CHARACTER = "\uFFFD";

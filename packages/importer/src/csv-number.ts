@@ -5,7 +5,7 @@
  */
 import { AppError, quoted } from "@patina/base";
 import type { TypedColumn } from "@patina/database";
-import type { ReadFlags } from "./source.js";
+import type { ReadFlags } from "./source.ts";
 
 export interface NumberStyle extends Pick<ReadFlags, "decimal"> {
   /** The file's field separator. A semicolon suggests that the comma is the decimal sign. */

@@ -1,7 +1,7 @@
 /** CSV texts, cut at any position: each record is read on its own, however the others are broken. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type CsvRecord, csvRecords, LINE_BYTES_MAX, RECORD_BYTES_MAX } from "./csv-records.js";
+import { type CsvRecord, csvRecords, LINE_BYTES_MAX, RECORD_BYTES_MAX } from "./csv-records.ts";
 
 async function read(text: string | Buffer, cuts: readonly number[] = []): Promise<CsvRecord[]> {
   const bytes = Buffer.from(text as string);

@@ -5,13 +5,13 @@
  */
 import { AppError, quoted } from "@patina/base";
 import type { TextStream } from "@patina/system";
-import type { ColumnNames, ImportColumn } from "./column-names.js";
-import { columnsFor, matchHeader, notUtf8, REPLACEMENT_CHARACTER } from "./csv-header.js";
-import type { CsvField, CsvRecord } from "./csv-records.js";
-import { assertReadable, errorAtOffset, csvTable, isBlank } from "./csv-table.js";
-import { type CsvStyle, csvValue } from "./csv-value.js";
-import { convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.js";
-import { Totals } from "./totals.js";
+import type { ColumnNames, ImportColumn } from "./column-names.ts";
+import { columnsFor, matchHeader, notUtf8, REPLACEMENT_CHARACTER } from "./csv-header.ts";
+import type { CsvField, CsvRecord } from "./csv-records.ts";
+import { assertReadable, errorAtOffset, csvTable, isBlank } from "./csv-table.ts";
+import { type CsvStyle, csvValue } from "./csv-value.ts";
+import { convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.ts";
+import { Totals } from "./totals.ts";
 
 /** What the header says about the records below it. */
 interface Layout {

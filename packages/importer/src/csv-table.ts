@@ -12,8 +12,8 @@ import {
   type CsvRecord,
   csvRecords,
   RECORD_BYTES_MAX,
-} from "./csv-records.js";
-import { errorAtPosition, tooLarge } from "./source.js";
+} from "./csv-records.ts";
+import { errorAtPosition, tooLarge } from "./source.ts";
 
 export interface CsvTable extends CsvDialect {
   readonly header: CsvRecord;

@@ -2,8 +2,8 @@
 import { must } from "@patina/base";
 import { parseSchema } from "@patina/database";
 import { expect, test } from "vitest";
-import { ColumnNames } from "./column-names.js";
-import { csvValue } from "./csv-value.js";
+import { ColumnNames } from "./column-names.ts";
+import { csvValue } from "./csv-value.ts";
 
 const { tables } = parseSchema(`CREATE TABLE t (
   id TEXT NOT NULL PRIMARY KEY, name TEXT, label TEXT NOT NULL DEFAULT 'x', n INTEGER, m INTEGER NOT NULL DEFAULT 7,

@@ -9,10 +9,10 @@
  */
 import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
 import { convertToColumnType } from "@patina/database";
-import type { ImportColumn } from "./column-names.js";
-import { csvNumber, type NumberStyle } from "./csv-number.js";
-import type { CsvField } from "./csv-records.js";
-import type { ReadFlags } from "./source.js";
+import type { ImportColumn } from "./column-names.ts";
+import { csvNumber, type NumberStyle } from "./csv-number.ts";
+import type { CsvField } from "./csv-records.ts";
+import type { ReadFlags } from "./source.ts";
 
 export type CsvStyle = NumberStyle & Pick<ReadFlags, "null">;
 

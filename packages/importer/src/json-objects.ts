@@ -13,8 +13,8 @@
  */
 import { AppError, type TextPosition } from "@patina/base";
 import { JSON_HINT } from "@patina/system";
-import { LINE_BYTES_MAX } from "./csv-records.js";
-import { errorAtPosition } from "./source.js";
+import { LINE_BYTES_MAX } from "./csv-records.ts";
+import { errorAtPosition } from "./source.ts";
 
 export interface JsonObject {
   readonly bytes: Buffer;

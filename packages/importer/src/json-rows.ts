@@ -10,11 +10,11 @@
 import { linesOf } from "@patina/api";
 import type { AppError } from "@patina/base";
 import type { TextStream } from "@patina/system";
-import type { ColumnNames } from "./column-names.js";
-import { LINE_BYTES_MAX } from "./csv-records.js";
-import { type IsRowList, jsonObjects } from "./json-objects.js";
-import { ObjectRows } from "./object-rows.js";
-import { errorAtPosition, convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.js";
+import type { ColumnNames } from "./column-names.ts";
+import { LINE_BYTES_MAX } from "./csv-records.ts";
+import { type IsRowList, jsonObjects } from "./json-objects.ts";
+import { ObjectRows } from "./object-rows.ts";
+import { errorAtPosition, convertOrRecordProblem, type ReadOptions, type SourceLine } from "./source.ts";
 
 /** Property names under which a wrapper object commonly lists its rows. The table's own name is accepted too. */
 const ROW_LISTS = ["items", "rows", "data", "records", "results"];

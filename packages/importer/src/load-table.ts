@@ -5,8 +5,8 @@
  */
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import { describeRejection, positionInFile } from "./rejected-rows.js";
-import { errorAtPosition, type SourceLine } from "./source.js";
+import { describeRejection, positionInFile } from "./rejected-rows.ts";
+import { errorAtPosition, type SourceLine } from "./source.ts";
 
 /**
  * The size of one request. A batch takes well under a second, which bounds the wait when the user stops the import. It

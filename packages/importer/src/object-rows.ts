@@ -5,11 +5,11 @@
  */
 import { stringifyExactly } from "@patina/api";
 import type { TextPosition } from "@patina/base";
-import { type ColumnNames, type ImportColumn, namedTwice } from "./column-names.js";
-import { RECORD_BYTES_MAX } from "./csv-records.js";
-import { type Fields, toolObject, valueAt } from "./known-tools.js";
-import { parseObject } from "./parse-object.js";
-import { type ReadOptions, tooLarge } from "./source.js";
+import { type ColumnNames, type ImportColumn, namedTwice } from "./column-names.ts";
+import { RECORD_BYTES_MAX } from "./csv-records.ts";
+import { type Fields, toolObject, valueAt } from "./known-tools.ts";
+import { parseObject } from "./parse-object.ts";
+import { type ReadOptions, tooLarge } from "./source.ts";
 
 export class ObjectRows {
   readonly #names: ColumnNames;

@@ -3,8 +3,8 @@ import { isUtf8 } from "node:buffer";
 import { parseExactly } from "@patina/api";
 import { AppError, type TextPosition, textPositionOf } from "@patina/base";
 import { JSON_HINT, jsonMistake } from "@patina/system";
-import type { Fields } from "./known-tools.js";
-import { errorAtPosition, ENCODING_HINT } from "./source.js";
+import type { Fields } from "./known-tools.ts";
+import { errorAtPosition, ENCODING_HINT } from "./source.ts";
 
 /** This decoder strips a byte order mark, which can appear at the start of any line in concatenated files. */
 const utf8 = new TextDecoder();

@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { csvRecords } from "./csv-records.js";
+import { csvRecords } from "./csv-records.ts";
 
 const PARSERS: readonly Parser[] = [
   {

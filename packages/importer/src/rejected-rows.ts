@@ -5,7 +5,7 @@
  */
 import type { RejectedLine } from "@patina/api";
 import type { AppError } from "@patina/base";
-import type { SourceLine, SourcePlace } from "./source.js";
+import type { SourceLine, SourcePlace } from "./source.ts";
 
 /** Returns undefined if neither the reader nor the agent has rejected the row. */
 export function describeRejection(row: SourceLine, agentError: RejectedLine | undefined): RejectedLine | undefined {

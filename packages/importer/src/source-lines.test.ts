@@ -5,9 +5,9 @@ import { asAppError, must } from "@patina/base";
 import { parseSchema } from "@patina/database";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { jsonObjects } from "./json-objects.js";
-import { type ReadFlags, withFile } from "./source.js";
-import { sourceLines } from "./source-lines.js";
+import { jsonObjects } from "./json-objects.ts";
+import { type ReadFlags, withFile } from "./source.ts";
+import { sourceLines } from "./source-lines.ts";
 
 const { tables } = parseSchema(`CREATE TABLE machines (
   id TEXT NOT NULL PRIMARY KEY, app TEXT, state TEXT, address TEXT, memory_mb INTEGER, price REAL)`);

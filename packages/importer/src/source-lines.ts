@@ -6,10 +6,10 @@
 import { AppError } from "@patina/base";
 import type { TableSchema } from "@patina/database";
 import { openText } from "@patina/system";
-import { ColumnNames } from "./column-names.js";
-import { csvRows } from "./csv-rows.js";
-import { jsonRows } from "./json-rows.js";
-import type { ReadOptions, SourceLine } from "./source.js";
+import { ColumnNames } from "./column-names.ts";
+import { csvRows } from "./csv-rows.ts";
+import { jsonRows } from "./json-rows.ts";
+import type { ReadOptions, SourceLine } from "./source.ts";
 
 /**
  * Yields the rows in batches. Throws `bad-request` if the file as a whole is empty or does not fit the table. A single

@@ -3,7 +3,7 @@
  * also has the functions that add a file name, a line and a column to an error.
  */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import { RECORD_BYTES_MAX } from "./csv-records.js";
+import { RECORD_BYTES_MAX } from "./csv-records.ts";
 
 export const IMPORT_FORMATS = ["ndjson", "csv", "json"] as const;
 export type ImportFormat = (typeof IMPORT_FORMATS)[number];

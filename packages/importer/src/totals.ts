@@ -3,8 +3,8 @@
  * value twice. The detector keeps a running sum of each column while a CSV file is read.
  */
 import { AppError } from "@patina/base";
-import type { CsvRecord } from "./csv-records.js";
-import { errorAtOffset } from "./csv-table.js";
+import type { CsvRecord } from "./csv-records.ts";
+import { errorAtOffset } from "./csv-table.ts";
 
 const LABEL = /^\s*((grand )?totals?|sum)[:\s]*$/i;
 

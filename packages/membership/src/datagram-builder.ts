@@ -3,7 +3,7 @@
  * by whole messages, so a message is never split.
  */
 import { assert } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
+import type { MembershipConfig } from "./config.ts";
 
 /** A datagram that is being filled up to its limit. */
 export class DatagramBuilder {

@@ -3,10 +3,10 @@
  * decides whether it may be used at all. It runs first, so that a datagram that fails any check changes no state.
  */
 import { type ClusterId, MalformedError, type Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { RefusedReason } from "./effects.js";
-import { type Datagram, decodeDatagram } from "./message.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { RefusedReason } from "./effects.ts";
+import { type Datagram, decodeDatagram } from "./message.ts";
+import type { Roster } from "./roster.ts";
 
 /** The node that has received the datagram. Its `roster` is its list of members, which also has its own record. */
 interface Recipient {

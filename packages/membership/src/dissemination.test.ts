@@ -1,7 +1,7 @@
 /** Which rumour is sent next, and how often. */
 import { describe, expect, test } from "vitest";
-import { defaultMembershipConfig, testMembershipConfig } from "./config.js";
-import { Dissemination } from "./dissemination.js";
+import { defaultMembershipConfig, testMembershipConfig } from "./config.ts";
+import { Dissemination } from "./dissemination.ts";
 
 function told(rumours: Dissemination, clusterSize: number, room: number): string[] {
   const nodes: string[] = [];

@@ -5,7 +5,7 @@
  * news, because members also compare their whole member lists.
  */
 import { assert, type NodeId } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
+import type { MembershipConfig } from "./config.ts";
 
 interface QueuedRumour {
   readonly node: NodeId;

@@ -4,7 +4,7 @@
  * for `afterMs`, and then to pass `timer` back as an input.
  */
 import type { NodeId } from "@patina/base";
-import type { Member, MemberState } from "./member.js";
+import type { Member, MemberState } from "./member.ts";
 
 export type PeriodicTask = "probe" | "gossip" | "join" | "reconnect" | "reap";
 

@@ -1,10 +1,10 @@
 /** Members that get no work for others, because they lag, or die and return again and again. */
 import { type Now, Rng } from "@patina/base";
 import { expect, test } from "vitest";
-import { defaultMembershipConfig as config } from "./config.js";
-import { FlapDetector } from "./flap-detection.js";
-import { Outbox } from "./outbox.js";
-import { Roster } from "./roster.js";
+import { defaultMembershipConfig as config } from "./config.ts";
+import { FlapDetector } from "./flap-detection.ts";
+import { Outbox } from "./outbox.ts";
+import { Roster } from "./roster.ts";
 
 const at = (monotonicMs: number): Now => ({ monotonicMs, wallMs: 0 });
 

@@ -6,8 +6,8 @@
  * alive most of the time. An unfit member is not suspected of being dead; the others just avoid relying on it.
  */
 import type { NodeId, Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { Outbox } from "./outbox.js";
+import type { MembershipConfig } from "./config.ts";
+import type { Outbox } from "./outbox.ts";
 
 interface FitnessRecord {
   isLagging: boolean;

@@ -1,7 +1,7 @@
 /** When a node distrusts its own observations. */
 import { describe, expect, test } from "vitest";
-import { defaultMembershipConfig } from "./config.js";
-import { LocalHealth } from "./health.js";
+import { defaultMembershipConfig } from "./config.ts";
+import { LocalHealth } from "./health.ts";
 
 describe("local health", () => {
   test("stays between the best and the worst score", () => {

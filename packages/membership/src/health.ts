@@ -11,7 +11,7 @@
  *   would add to their load.
  */
 import { assert, type NodeId } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
+import type { MembershipConfig } from "./config.ts";
 
 /** The moving average of the delay covers roughly this many timers. */
 const TIMERS_AVERAGED = 16;

@@ -1,9 +1,9 @@
 /** Which responses decide an inquiry. */
 import { expect, test } from "vitest";
-import { defaultMembershipConfig } from "./config.js";
-import type { MembershipEffect } from "./effects.js";
-import type { Member } from "./member.js";
-import { addressOf, Conversation, messagesTo, nodeIdOf, peer, third } from "./testing/conversation.js";
+import { defaultMembershipConfig } from "./config.ts";
+import type { MembershipEffect } from "./effects.ts";
+import type { Member } from "./member.ts";
+import { addressOf, Conversation, messagesTo, nodeIdOf, peer, third } from "./testing/conversation.ts";
 
 /** Fires the inquiry timers among `effects` in order, until `untilMs`. Returns all effects that follow from them. */
 function fire(talk: Conversation, effects: readonly MembershipEffect[], untilMs: number): MembershipEffect[] {

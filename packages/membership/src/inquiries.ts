@@ -11,11 +11,11 @@
  * observer can cause one. The agent uses it to move traffic long before the member is declared dead.
  */
 import type { NodeId, Now, Rng } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { LocalHealth } from "./health.js";
-import type { Message, Rumour } from "./message.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { LocalHealth } from "./health.ts";
+import type { Message, Rumour } from "./message.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
 
 interface Inquiry {
   readonly seq: number;

@@ -7,9 +7,9 @@
  * rely on them to find it.
  */
 import type { Rng } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import { isGone, type Member } from "./member.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import { isGone, type Member } from "./member.ts";
+import type { Roster } from "./roster.ts";
 
 export class JoinAddresses {
   readonly #config: MembershipConfig;

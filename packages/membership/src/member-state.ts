@@ -13,16 +13,16 @@
  * they reconnect.
  */
 import type { NodeId, Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { FlapDetector } from "./flap-detection.js";
-import type { LocalHealth } from "./health.js";
-import type { Inquiries } from "./inquiries.js";
-import { compareMembers, isGone, type Member } from "./member.js";
-import type { Rumour } from "./message.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
-import { SelfDefence } from "./self-defence.js";
-import { Suspicions } from "./suspicion.js";
+import type { MembershipConfig } from "./config.ts";
+import type { FlapDetector } from "./flap-detection.ts";
+import type { LocalHealth } from "./health.ts";
+import type { Inquiries } from "./inquiries.ts";
+import { compareMembers, isGone, type Member } from "./member.ts";
+import type { Rumour } from "./message.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
+import { SelfDefence } from "./self-defence.ts";
+import { Suspicions } from "./suspicion.ts";
 
 /** Only a suspect has an accuser. This stands in for it with records in any other state. */
 const NO_ACCUSER = undefined;

@@ -1,8 +1,8 @@
 /** The laws of merging two records, checked on random ones. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { isAddress } from "./address-syntax.js";
-import { compareMembers, isMember, mergeMembers, type Member } from "./member.js";
+import { isAddress } from "./address-syntax.ts";
+import { compareMembers, isMember, mergeMembers, type Member } from "./member.ts";
 
 const member: fc.Arbitrary<Member> = fc.record({
   nodeId: fc.constant("0".repeat(32)),

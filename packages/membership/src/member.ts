@@ -14,7 +14,7 @@
  * This is the order of Das, Gupta and Motivala, "SWIM", 2002, section 4.2, with the boot number added in front.
  */
 import { isNodeId, isUpFor, type MemberState, type NodeId } from "@patina/base";
-import { isAddress } from "./address-syntax.js";
+import { isAddress } from "./address-syntax.ts";
 
 export interface MemberMeta {
   /** Where the node serves HTTP, e.g. `http://127.0.0.1:4001`. */

@@ -2,11 +2,11 @@
 import { Rng } from "@patina/base";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { defaultMembershipConfig } from "./config.js";
-import type { Member } from "./member.js";
-import { Membership } from "./membership.js";
-import type { Message } from "./message.js";
-import type { MembershipEffect } from "./effects.js";
+import { defaultMembershipConfig } from "./config.ts";
+import type { Member } from "./member.ts";
+import { Membership } from "./membership.ts";
+import type { Message } from "./message.ts";
+import type { MembershipEffect } from "./effects.ts";
 import {
   addressOf,
   bytesOf,
@@ -17,7 +17,7 @@ import {
   peer,
   third,
   WALL_MS,
-} from "./testing/conversation.js";
+} from "./testing/conversation.ts";
 
 test("members that were already gone in an earlier run are reported at the start", () => {
   const dead: Member = { ...peer, state: "dead" };

@@ -10,23 +10,23 @@
  * collects the effects until `handle` returns them.
  */
 import { assert, type ClusterId, type NodeId, type Now, type Rng, unreachable } from "@patina/base";
-import { isAddress } from "./address-syntax.js";
-import { checkMembershipConfig, type MembershipConfig } from "./config.js";
-import type { MembershipEffect, MembershipTimer } from "./effects.js";
-import { FlapDetector } from "./flap-detection.js";
-import { LocalHealth } from "./health.js";
-import { Inquiries } from "./inquiries.js";
-import { JoinAddresses } from "./join.js";
-import { MemberStateMachine } from "./member-state.js";
-import { isGone, type Member, type MemberMeta } from "./member.js";
-import { Outbox } from "./outbox.js";
-import { PeriodicTasks } from "./periodic-tasks.js";
-import { Probe } from "./probe.js";
-import { PushPull } from "./push-pull.js";
-import { Receiver } from "./receiver.js";
-import { Relays } from "./relay.js";
-import { Roster } from "./roster.js";
-import { StallDetector } from "./stall-detector.js";
+import { isAddress } from "./address-syntax.ts";
+import { checkMembershipConfig, type MembershipConfig } from "./config.ts";
+import type { MembershipEffect, MembershipTimer } from "./effects.ts";
+import { FlapDetector } from "./flap-detection.ts";
+import { LocalHealth } from "./health.ts";
+import { Inquiries } from "./inquiries.ts";
+import { JoinAddresses } from "./join.ts";
+import { MemberStateMachine } from "./member-state.ts";
+import { isGone, type Member, type MemberMeta } from "./member.ts";
+import { Outbox } from "./outbox.ts";
+import { PeriodicTasks } from "./periodic-tasks.ts";
+import { Probe } from "./probe.ts";
+import { PushPull } from "./push-pull.ts";
+import { Receiver } from "./receiver.ts";
+import { Relays } from "./relay.ts";
+import { Roster } from "./roster.ts";
+import { StallDetector } from "./stall-detector.ts";
 
 export type MembershipInput =
   | { readonly kind: "start" }

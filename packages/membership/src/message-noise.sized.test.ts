@@ -2,8 +2,8 @@
 import { MalformedError, must, Rng } from "@patina/base";
 import { mutateBytes, randomBytes, searchOf, sized, weightMax, weightOf } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import type { Member } from "./member.js";
-import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.js";
+import type { Member } from "./member.ts";
+import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.ts";
 
 const CASES = sized(30_000, 300_000);
 const cluster = { name: "iad", generation: 1 };

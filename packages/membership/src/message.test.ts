@@ -3,8 +3,8 @@ import { MalformedError } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Member } from "./member.js";
-import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.js";
+import type { Member } from "./member.ts";
+import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "./message.ts";
 
 const cluster = { name: "iad", generation: 1 };
 const limits = { addressBytesMax: 64, apiBytesMax: 64 };

@@ -32,8 +32,8 @@ import {
   NODE_ID_LENGTH,
   unreachable,
 } from "@patina/base";
-import { isAddress } from "./address-syntax.js";
-import type { Member, MemberState } from "./member.js";
+import { isAddress } from "./address-syntax.ts";
+import type { Member, MemberState } from "./member.ts";
 
 /** News about one member's state, which is passed on by gossip. */
 export interface Rumour {

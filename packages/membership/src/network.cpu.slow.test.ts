@@ -1,10 +1,10 @@
 /** Whole clusters in virtual time, under loss, crashes, stalls and partitions. */
 import { type NodeId, Rng } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "./config.js";
-import type { Member } from "./member.js";
-import { Membership, type MembershipInput } from "./membership.js";
-import type { MembershipEffect } from "./effects.js";
+import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "./config.ts";
+import type { Member } from "./member.ts";
+import { Membership, type MembershipInput } from "./membership.ts";
+import type { MembershipEffect } from "./effects.ts";
 
 const WALL_MS = 1_700_000_000_000;
 const cluster = { name: "iad", generation: 1 };

@@ -10,14 +10,14 @@
  * The records come from the roster, this node's list of members. An `accuser` is a member that suspects a node.
  */
 import { assert, type ClusterId, type NodeId, type Now, type Rng } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import { DatagramBuilder, packRoster } from "./datagram-builder.js";
-import { Dissemination } from "./dissemination.js";
-import type { MembershipEffect, MembershipTimer, PeriodicTask, RefusedReason } from "./effects.js";
-import { isGone, type Member, type MemberState } from "./member.js";
-import { encodeHeader, encodeMessage, type Message } from "./message.js";
-import { RecentPings } from "./recent-pings.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import { DatagramBuilder, packRoster } from "./datagram-builder.ts";
+import { Dissemination } from "./dissemination.ts";
+import type { MembershipEffect, MembershipTimer, PeriodicTask, RefusedReason } from "./effects.ts";
+import { isGone, type Member, type MemberState } from "./member.ts";
+import { encodeHeader, encodeMessage, type Message } from "./message.ts";
+import { RecentPings } from "./recent-pings.ts";
+import type { Roster } from "./roster.ts";
 
 export class Outbox {
   readonly #config: MembershipConfig;

@@ -10,15 +10,15 @@
  *   reap        Drops the expired records of such members, and checks whether flapping members have become stable.
  */
 import { type Now, type Rng, unreachable } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { PeriodicTask } from "./effects.js";
-import type { FlapDetector } from "./flap-detection.js";
-import type { LocalHealth } from "./health.js";
-import type { JoinAddresses } from "./join.js";
-import type { MemberStateMachine } from "./member-state.js";
-import type { Outbox } from "./outbox.js";
-import type { Probe } from "./probe.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { PeriodicTask } from "./effects.ts";
+import type { FlapDetector } from "./flap-detection.ts";
+import type { LocalHealth } from "./health.ts";
+import type { JoinAddresses } from "./join.ts";
+import type { MemberStateMachine } from "./member-state.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Probe } from "./probe.ts";
+import type { Roster } from "./roster.ts";
 
 interface Components {
   readonly config: MembershipConfig;

@@ -4,7 +4,7 @@
  * target at random would bound only the average.
  */
 import type { NodeId, Rng } from "@patina/base";
-import type { Member } from "./member.js";
+import type { Member } from "./member.ts";
 
 export class ProbeOrder {
   readonly #rng: Rng;

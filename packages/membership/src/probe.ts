@@ -13,12 +13,12 @@
  * delivered before timers, a member whose ack has already arrived is therefore never suspected.
  */
 import type { NodeId, Now, Rng } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { LocalHealth } from "./health.js";
-import type { Member } from "./member.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
-import { ProbeOrder } from "./probe-order.js";
+import type { MembershipConfig } from "./config.ts";
+import type { LocalHealth } from "./health.ts";
+import type { Member } from "./member.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
+import { ProbeOrder } from "./probe-order.ts";
 
 interface Pending {
   readonly target: Member;

@@ -5,11 +5,11 @@
  * every rumour is lost.
  */
 import type { Now, Rng } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { Member } from "./member.js";
-import type { Message } from "./message.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { Member } from "./member.ts";
+import type { Message } from "./message.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
 
 export class PushPull {
   readonly #config: MembershipConfig;

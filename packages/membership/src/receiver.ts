@@ -10,18 +10,18 @@
  * A record's `boot` number grows with each start of the node's process. Only the latest process can prove a node alive.
  */
 import { type ClusterId, type NodeId, type Now, unreachable } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import { readValidDatagram } from "./datagram-validation.js";
-import type { FlapDetector } from "./flap-detection.js";
-import type { Inquiries } from "./inquiries.js";
-import type { MemberStateMachine } from "./member-state.js";
-import type { Member } from "./member.js";
-import type { Message } from "./message.js";
-import type { Outbox } from "./outbox.js";
-import type { Probe } from "./probe.js";
-import type { PushPull } from "./push-pull.js";
-import type { Relays } from "./relay.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import { readValidDatagram } from "./datagram-validation.ts";
+import type { FlapDetector } from "./flap-detection.ts";
+import type { Inquiries } from "./inquiries.ts";
+import type { MemberStateMachine } from "./member-state.ts";
+import type { Member } from "./member.ts";
+import type { Message } from "./message.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Probe } from "./probe.ts";
+import type { PushPull } from "./push-pull.ts";
+import type { Relays } from "./relay.ts";
+import type { Roster } from "./roster.ts";
 
 interface Components {
   readonly cluster: ClusterId;

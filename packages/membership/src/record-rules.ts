@@ -6,8 +6,8 @@
  * This file has the exceptions to that order.
  */
 import type { Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import { compareMembers, isGone, type Member } from "./member.js";
+import type { MembershipConfig } from "./config.ts";
+import { compareMembers, isGone, type Member } from "./member.ts";
 
 /** A record is first-hand if it comes from the member itself, or if this node's own probe supports it. */
 export type RecordSource = "first-hand" | "third-party";

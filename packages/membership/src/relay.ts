@@ -4,9 +4,9 @@
  * times out.
  */
 import type { NodeId, Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
 
 interface Relay {
   readonly target: NodeId;

@@ -11,11 +11,11 @@
  * to refute an accusation that it is suspect or dead.
  */
 import { assert, hash32, type NodeId, type Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import { isGone, type Member } from "./member.js";
-import type { Rumour } from "./message.js";
-import { isPlausibleRecord, judgeRecord, type RecordSource } from "./record-rules.js";
-import { Rtt } from "./rtt.js";
+import type { MembershipConfig } from "./config.ts";
+import { isGone, type Member } from "./member.ts";
+import type { Rumour } from "./message.ts";
+import { isPlausibleRecord, judgeRecord, type RecordSource } from "./record-rules.ts";
+import { Rtt } from "./rtt.ts";
 
 /** A node's gossiped record, together with this node's local observations of it. */
 export interface RosterEntry {

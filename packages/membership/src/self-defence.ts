@@ -5,10 +5,10 @@
  * A record's `boot` number grows with each start of the node's process, and takes precedence over the incarnation.
  */
 import type { Now } from "@patina/base";
-import type { LocalHealth } from "./health.js";
-import { compareMembers, isGone, type Member } from "./member.js";
-import type { Outbox } from "./outbox.js";
-import type { Roster } from "./roster.js";
+import type { LocalHealth } from "./health.ts";
+import { compareMembers, isGone, type Member } from "./member.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Roster } from "./roster.ts";
 
 export class SelfDefence {
   readonly #roster: Roster;

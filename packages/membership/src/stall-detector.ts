@@ -7,15 +7,15 @@
  *   time, so every member that it had pinged would seem to be dead.
  */
 import type { Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
-import type { MembershipTimer } from "./effects.js";
-import type { LocalHealth } from "./health.js";
-import type { Inquiries } from "./inquiries.js";
-import type { MemberStateMachine } from "./member-state.js";
-import type { Outbox } from "./outbox.js";
-import type { Probe } from "./probe.js";
-import type { Relays } from "./relay.js";
-import type { Roster } from "./roster.js";
+import type { MembershipConfig } from "./config.ts";
+import type { MembershipTimer } from "./effects.ts";
+import type { LocalHealth } from "./health.ts";
+import type { Inquiries } from "./inquiries.ts";
+import type { MemberStateMachine } from "./member-state.ts";
+import type { Outbox } from "./outbox.ts";
+import type { Probe } from "./probe.ts";
+import type { Relays } from "./relay.ts";
+import type { Roster } from "./roster.ts";
 
 interface Components {
   readonly config: MembershipConfig;

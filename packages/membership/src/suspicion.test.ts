@@ -1,7 +1,7 @@
 /** Deadlines, confirmations and stalls of a suspicion. */
 import { describe, expect, test } from "vitest";
-import { defaultMembershipConfig } from "./config.js";
-import { Suspicions } from "./suspicion.js";
+import { defaultMembershipConfig } from "./config.ts";
+import { Suspicions } from "./suspicion.ts";
 
 const at = (monotonicMs: number) => ({ monotonicMs, wallMs: 0 });
 const NEVER = -Infinity;

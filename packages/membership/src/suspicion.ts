@@ -15,7 +15,7 @@
  * For example, with min = 5 s, max = 30 s and k = 2, it is 30 s at first, 14 s after one confirmation, and then 5 s.
  */
 import type { NodeId, Now } from "@patina/base";
-import type { MembershipConfig } from "./config.js";
+import type { MembershipConfig } from "./config.ts";
 
 /**
  * What to do when a timer fires: declare the member `dead`, ignore a `stale` timer, restart the suspicion because the

@@ -12,7 +12,7 @@ import {
   type MoveNote,
   regionOfCreation,
 } from "@patina/endpoints";
-import type { MachineAt } from "./in-region.js";
+import type { MachineAt } from "./in-region.ts";
 import {
   appOfNote,
   hasMoveNote,
@@ -25,7 +25,7 @@ import {
   isSameMachine,
   type PlaceWithNote,
   visibleNoteAt,
-} from "./same-machine.js";
+} from "./same-machine.ts";
 import {
   commonStepFields,
   firstNote,
@@ -34,8 +34,8 @@ import {
   type SettlementPlan,
   step,
   type StepPlan,
-} from "./steps.js";
-import type { Survey } from "./survey.js";
+} from "./steps.ts";
+import type { Survey } from "./survey.ts";
 
 /** Returns the next step or an obstacle, or undefined if the move is finished. */
 export function finishMove(survey: Survey, arrival: PlaceWithNote): SettlementPlan | undefined {

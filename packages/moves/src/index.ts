@@ -16,7 +16,7 @@ export {
   MOVE_NOTES_FOR_MS,
   visibleNote,
   noteUnchangedUntilMs,
-} from "./in-region.js";
-export { type MovePlan, planMove } from "./plan.js";
-export { planSettling } from "./settle.js";
-export type { MoveStep, SettlementPlan } from "./steps.js";
+} from "./in-region.ts";
+export { type MovePlan, planMove } from "./plan.ts";
+export { planSettling } from "./settle.ts";
+export type { MoveStep, SettlementPlan } from "./steps.ts";

@@ -13,9 +13,9 @@ import {
   MOVE_INDEXED_AFTER_MS,
   MOVE_NOTES_FOR_MS,
   visibleNote,
-} from "./in-region.js";
-import { planMove } from "./plan.js";
-import { planSettling } from "./settle.js";
+} from "./in-region.ts";
+import { planMove } from "./plan.ts";
+import { planSettling } from "./settle.ts";
 
 const rowIn = (region: string, app = "web"): MachineRow => ({ id: "m", app, address: `${region}:80` });
 

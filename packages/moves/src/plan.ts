@@ -5,7 +5,7 @@
  * what was read, so an interrupted move continues where it stopped.
  */
 import type { MoveNote } from "@patina/endpoints";
-import type { MachineAt } from "./in-region.js";
+import type { MachineAt } from "./in-region.ts";
 import {
   appOfNote,
   hasMoveNote,
@@ -14,8 +14,8 @@ import {
   hasRowWithUnexpiredNote,
   isSameApp,
   type PlaceWithNote,
-} from "./same-machine.js";
-import { planSettlingFromNotes } from "./settle.js";
+} from "./same-machine.ts";
+import { planSettlingFromNotes } from "./settle.ts";
 import {
   commonStepFields,
   firstNote,
@@ -24,8 +24,8 @@ import {
   planCancellation,
   type SettlementPlan,
   step,
-} from "./steps.js";
-import { Survey } from "./survey.js";
+} from "./steps.ts";
+import { Survey } from "./survey.ts";
 
 interface MoveRequest {
   /** The destination, which must be among the regions that were read. */

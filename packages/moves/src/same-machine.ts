@@ -8,7 +8,7 @@
  * releases lack both.
  */
 import { areAboutSameMachine, type MoveNote, type RegionNote, regionOfCreation } from "@patina/endpoints";
-import { isExpired, isUnfinished, type MachineAt, type StoredNote, visibleNote } from "./in-region.js";
+import { isExpired, isUnfinished, type MachineAt, type StoredNote, visibleNote } from "./in-region.ts";
 
 export type PlaceWithNote = MachineAt & RegionNote;
 

@@ -3,8 +3,8 @@
  * determines the plan. The comments assume a move from iad to fra.
  */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
-import { finishMove } from "./finish-move.js";
-import type { MachineAt } from "./in-region.js";
+import { finishMove } from "./finish-move.ts";
+import type { MachineAt } from "./in-region.ts";
 import {
   appOfNote,
   hasNoteExpired,
@@ -13,9 +13,9 @@ import {
   hasUnfinishedNoteAbout,
   isSameApp,
   type PlaceWithNote,
-} from "./same-machine.js";
-import { commonStepFields, noteAboutSameMachine, planCancellation, type SettlementPlan, step } from "./steps.js";
-import { Survey } from "./survey.js";
+} from "./same-machine.ts";
+import { commonStepFields, noteAboutSameMachine, planCancellation, type SettlementPlan, step } from "./steps.ts";
+import { Survey } from "./survey.ts";
 
 /**
  * Returns the plan for one machine id, or undefined if nothing is left to do. Once all moves are settled, a machine

@@ -11,9 +11,9 @@
  * A note also has the `number` of its move, and lookups follow the note with the highest number.
  */
 import type { MachineRow, MoveNote, RegionNote } from "@patina/endpoints";
-import type { MachineAt, RowRead } from "./in-region.js";
-import { appOfNote, hasRowMatchingNote, type PlaceWithNote } from "./same-machine.js";
-import type { Survey } from "./survey.js";
+import type { MachineAt, RowRead } from "./in-region.ts";
+import { appOfNote, hasRowMatchingNote, type PlaceWithNote } from "./same-machine.ts";
+import type { Survey } from "./survey.ts";
 
 /** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
 export type MoveStep = {

@@ -9,7 +9,7 @@
  * rows and notes may be about several machines.
  */
 import { currentRegionOf, latestFirst, type RegionNote } from "@patina/endpoints";
-import { isRecentMove, isUnfinished, type MachineAt } from "./in-region.js";
+import { isRecentMove, isUnfinished, type MachineAt } from "./in-region.ts";
 import {
   appOfNote,
   hasMoveNote,
@@ -20,7 +20,7 @@ import {
   type PlaceWithNote,
   storedNoteAt,
   visibleNoteAt,
-} from "./same-machine.js";
+} from "./same-machine.ts";
 
 export class Survey {
   /** One entry for each region that has answered. */

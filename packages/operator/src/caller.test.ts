@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { PatinaClient, useIdentity } from "@patina/api/client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { useCaller } from "./caller.js";
+import { useCaller } from "./caller.ts";
 
 test("only listed URLs get the token, and each kind of exposure causes one warning", async () => {
   const server = createServer(({ headers }, response) => response.end(headers.authorization));

@@ -14,9 +14,9 @@ import { AppError, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { clientNameOf, clientUri, type KeyPair, sharedNameOf, signIdentity } from "@patina/security";
 import { isLoopback, systemNow, withPriority } from "@patina/system";
-import { clusterOfUrl, rememberClusterOfUrl, rememberGivenUrl } from "./agent-urls.js";
-import { type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "./fleet-file.js";
-import { keyPairIn, authoritiesIn, readPem } from "./identity-files.js";
+import { clusterOfUrl, rememberClusterOfUrl, rememberGivenUrl } from "./agent-urls.ts";
+import { type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "./fleet-file.ts";
+import { keyPairIn, authoritiesIn, readPem } from "./identity-files.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

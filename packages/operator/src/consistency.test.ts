@@ -1,7 +1,7 @@
 /** The time limit of commands that wait for a fleet, such as `patina schema apply --wait`. */
 import { monotonicMs } from "@patina/system";
 import { expect, test, vi } from "vitest";
-import { waitUntil } from "./consistency.js";
+import { waitUntil } from "./consistency.ts";
 
 const LIMIT_MS = 750;
 

@@ -6,8 +6,8 @@
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { monotonicMs } from "@patina/system";
-import type { Fleet, FleetAgent } from "./fleet-file.js";
-import { checkIndex, isIndexCorrect } from "./index-check.js";
+import type { Fleet, FleetAgent } from "./fleet-file.ts";
+import { checkIndex, isIndexCorrect } from "./index-check.ts";
 
 export interface AgentDigest {
   readonly agent: string;

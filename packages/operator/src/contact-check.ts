@@ -4,10 +4,10 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import type { Fleet, FleetAgent } from "./fleet-file.js";
-import type { RegionAtRouter } from "./heartbeats.js";
-import { mapLimited } from "./map-limited.js";
-import { persistentFindings } from "./repeated-check.js";
+import type { Fleet, FleetAgent } from "./fleet-file.ts";
+import type { RegionAtRouter } from "./heartbeats.ts";
+import { mapLimited } from "./map-limited.ts";
+import { persistentFindings } from "./repeated-check.ts";
 
 const TIMEOUT_MS = 3000;
 

@@ -7,8 +7,8 @@
 import { PatinaClient } from "@patina/api/client";
 import { isMajority, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import type { FleetAgent } from "./fleet-file.js";
-import { persistentFindings } from "./repeated-check.js";
+import type { FleetAgent } from "./fleet-file.ts";
+import { persistentFindings } from "./repeated-check.ts";
 
 type Report = Answer<typeof API.getDigest>;
 

@@ -15,7 +15,7 @@ import {
   noRouters,
   outOfReach,
   routersOf,
-} from "./fleet-file.js";
+} from "./fleet-file.ts";
 
 const PROBE_TIMEOUT_MS = 2000;
 /** The maximum number of agents that the returned client tries for one request. */

@@ -4,8 +4,8 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import type { FleetAgent } from "./fleet-file.js";
-import { mapLimited } from "./map-limited.js";
+import type { FleetAgent } from "./fleet-file.ts";
+import { mapLimited } from "./map-limited.ts";
 
 const TIMEOUT_MS = 3000;
 

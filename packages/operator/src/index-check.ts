@@ -5,8 +5,8 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import type { Fleet, FleetAgent } from "./fleet-file.js";
-import { persistentFindings } from "./repeated-check.js";
+import type { Fleet, FleetAgent } from "./fleet-file.ts";
+import { persistentFindings } from "./repeated-check.ts";
 
 const LIST_WITHIN_MS = 60_000;
 

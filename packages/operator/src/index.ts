@@ -3,7 +3,7 @@
  * credentials, compares replicas, and moves machines between workers. It works through the agents' HTTP API, and must
  * not depend on the files on an agent's host.
  */
-export { type QueryTargets, bestQueryTargets, findFleetAgent, wholeFleetTargets } from "./query-targets.js";
+export { type QueryTargets, bestQueryTargets, findFleetAgent, wholeFleetTargets } from "./query-targets.ts";
 export {
   authoritiesOfCaller,
   callerName,
@@ -12,12 +12,12 @@ export {
   useCaller,
   useOnlySockets,
   wouldUseDefaultToken,
-} from "./caller.js";
-export { clusterOfUrl, rememberClusterOfUrl, rememberPeersOf, upgradeToHttps } from "./agent-urls.js";
-export { type AgentDigest, digestsOf, doAllDigestsMatch, waitUntil, waitUntilConsistent } from "./consistency.js";
-export { type Disconnection, persistentDisconnections } from "./contact-check.js";
-export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.js";
-export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.js";
+} from "./caller.ts";
+export { clusterOfUrl, rememberClusterOfUrl, rememberPeersOf, upgradeToHttps } from "./agent-urls.ts";
+export { type AgentDigest, digestsOf, doAllDigestsMatch, waitUntil, waitUntilConsistent } from "./consistency.ts";
+export { type Disconnection, persistentDisconnections } from "./contact-check.ts";
+export { checkIndex, type IndexCheck, isIndexCorrect, persistentIndexErrors, regionOfEntry } from "./index-check.ts";
+export { agentsDifferingFromMajority, type Differences, persistentDifferences } from "./differences.ts";
 export {
   findAgent,
   findRegionAgent,
@@ -27,7 +27,7 @@ export {
   isUnreachable,
   rankByFitness,
   rememberEntryAgent,
-} from "./find-agent.js";
+} from "./find-agent.ts";
 export {
   agentsOf,
   agentsOfCluster,
@@ -45,11 +45,11 @@ export {
   routersOf,
   type OwnStore,
   withOnlyClusters,
-} from "./fleet-file.js";
-export { latestHeartbeats } from "./heartbeats.js";
-export { mapLimited } from "./map-limited.js";
-export { moveMachine, moveMachines } from "./move-machine.js";
-export { REGISTRAR_ROW_ID } from "./move-checks.js";
-export { persistentOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";
-export { persistentFindings } from "./repeated-check.js";
-export { isSameStore, placeOfStore } from "./store-url.js";
+} from "./fleet-file.ts";
+export { latestHeartbeats } from "./heartbeats.ts";
+export { mapLimited } from "./map-limited.ts";
+export { moveMachine, moveMachines } from "./move-machine.ts";
+export { REGISTRAR_ROW_ID } from "./move-checks.ts";
+export { persistentOpenMoves, type MovesFound, settleMoves } from "./open-moves.ts";
+export { persistentFindings } from "./repeated-check.ts";
+export { isSameStore, placeOfStore } from "./store-url.ts";

@@ -1,7 +1,7 @@
 /** The order, the limit and the failures of `mapLimited`. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { mapLimited } from "./map-limited.js";
+import { mapLimited } from "./map-limited.ts";
 
 const ITEMS = Array.from({ length: 100 }, (_, i) => i);
 

@@ -7,9 +7,9 @@
  */
 import { AppError } from "@patina/base";
 import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
-import { isDenied } from "./find-agent.js";
-import { APP_COLUMN, type MoveState, isDefiniteRejection, sendStep, type RegionConnection } from "./move-regions.js";
-import type { MoveMachine } from "./move-request.js";
+import { isDenied } from "./find-agent.ts";
+import { APP_COLUMN, type MoveState, isDefiniteRejection, sendStep, type RegionConnection } from "./move-regions.ts";
+import type { MoveMachine } from "./move-request.ts";
 
 /**
  * Matches the id of a row that `patina register` manages, and captures the worker's name. A registrar recognises its

@@ -4,9 +4,9 @@
  */
 import { isUntrusted } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import { isUnreachable } from "./find-agent.js";
-import { connectToWorkerIfUp, openRegion, type RegionConnection } from "./move-regions.js";
-import type { MoveMachine } from "./move-request.js";
+import { isUnreachable } from "./find-agent.ts";
+import { connectToWorkerIfUp, openRegion, type RegionConnection } from "./move-regions.ts";
+import type { MoveMachine } from "./move-request.ts";
 
 const WORKERS_IN_HINT_MAX = 20;
 

@@ -6,10 +6,10 @@
  */
 import { AppError } from "@patina/base";
 import type { MovePlan, MoveStep } from "@patina/moves";
-import { type MoveState, isDefiniteRejection } from "./move-regions.js";
-import type { MoveMachine } from "./move-request.js";
-import { moveCommandFor } from "./open-move-problems.js";
-import { settleMoves } from "./open-moves.js";
+import { type MoveState, isDefiniteRejection } from "./move-regions.ts";
+import type { MoveMachine } from "./move-request.ts";
+import { moveCommandFor } from "./open-move-problems.ts";
+import { settleMoves } from "./open-moves.ts";
 
 /** How far a move had come when it failed. */
 export interface Progress {

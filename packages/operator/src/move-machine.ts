@@ -9,11 +9,11 @@
  */
 import { AppError, asAppError, must } from "@patina/base";
 import { isUnfinished, planMove } from "@patina/moves";
-import { isDenied } from "./find-agent.js";
-import { mapLimited } from "./map-limited.js";
-import { assertNotRegistrarManaged, assertColumnsSettable, assertMayWrite } from "./move-checks.js";
-import { openRegions, findDestination } from "./move-destination.js";
-import { type Progress, cancelOrExplain, impossibleMoveError } from "./move-errors.js";
+import { isDenied } from "./find-agent.ts";
+import { mapLimited } from "./map-limited.ts";
+import { assertNotRegistrarManaged, assertColumnsSettable, assertMayWrite } from "./move-checks.ts";
+import { openRegions, findDestination } from "./move-destination.ts";
+import { type Progress, cancelOrExplain, impossibleMoveError } from "./move-errors.ts";
 import {
   preferOwnerConnection,
   progressMessageOf,
@@ -25,9 +25,9 @@ import {
   readMoveState,
   type RegionConnection,
   STEPS_MAX,
-} from "./move-regions.js";
-import { findCancelledMove, trafficWarnings } from "./move-report.js";
-import type { MoveMachine, MovedMachine } from "./move-request.js";
+} from "./move-regions.ts";
+import { findCancelledMove, trafficWarnings } from "./move-report.ts";
+import type { MoveMachine, MovedMachine } from "./move-request.ts";
 
 /**
  * The most moves that run concurrently. Concurrent moves are faster because they share commits, but a higher limit

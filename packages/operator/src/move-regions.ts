@@ -14,10 +14,10 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, isUpFor, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import type { MachineAt, MoveStep } from "@patina/moves";
-import { rememberClusterOfUrl } from "./agent-urls.js";
-import { tokenVariableOf } from "./caller.js";
-import { findAgent, isDenied } from "./find-agent.js";
-import { agentsOf, type Fleet } from "./fleet-file.js";
+import { rememberClusterOfUrl } from "./agent-urls.ts";
+import { tokenVariableOf } from "./caller.ts";
+import { findAgent, isDenied } from "./find-agent.ts";
+import { agentsOf, type Fleet } from "./fleet-file.ts";
 
 export interface MachineKey {
   readonly table: string;

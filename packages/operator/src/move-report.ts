@@ -5,8 +5,8 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { shellWord } from "@patina/health";
-import type { MoveState, RegionConnection } from "./move-regions.js";
-import type { MovedMachine } from "./move-request.js";
+import type { MoveState, RegionConnection } from "./move-regions.ts";
+import type { MovedMachine } from "./move-request.ts";
 
 /**
  * A region's record of the machine's last move. `number` rises with each move. Halfway through a move from iad to fra:

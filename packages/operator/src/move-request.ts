@@ -1,7 +1,7 @@
 /** The request and the result of `patina move`, which hands a machine (one instance of an app) to another worker. */
 import type { PatinaClient } from "@patina/api/client";
-import type { Fleet } from "./fleet-file.js";
-import type { MachineKey } from "./move-regions.js";
+import type { Fleet } from "./fleet-file.ts";
+import type { MachineKey } from "./move-regions.ts";
 
 export interface MoveMachine extends MachineKey {
   readonly fleet: Fleet;

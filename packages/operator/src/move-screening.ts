@@ -20,7 +20,7 @@ import {
   MOVE_NOTES_TABLE,
   readMoveState,
   type RegionConnection,
-} from "./move-regions.js";
+} from "./move-regions.ts";
 
 /** One machine's move note, with the app that it concerns and the time at which it was written. */
 export interface NoteRead extends MachineKey {

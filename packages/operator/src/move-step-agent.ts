@@ -11,8 +11,8 @@ import {
   type MoveState,
   type MachineKey,
   type RegionConnection,
-} from "./move-regions.js";
-import type { RegionConnections } from "./region-connections.js";
+} from "./move-regions.ts";
+import type { RegionConnections } from "./region-connections.ts";
 
 /**
  * Returns a connection to the agent that should perform the step, or "worker-down" if the step requires an

@@ -7,8 +7,8 @@
 import { AppError } from "@patina/base";
 import { shellWord } from "@patina/health";
 import type { MoveStep, SettlementPlan } from "@patina/moves";
-import { isDenied } from "./find-agent.js";
-import type { MachineKey } from "./move-regions.js";
+import { isDenied } from "./find-agent.ts";
+import type { MachineKey } from "./move-regions.ts";
 
 export interface MoveProblem {
   readonly problem: string;

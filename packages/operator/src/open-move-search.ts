@@ -7,9 +7,9 @@
  * without a region that fails, and record its name and error in `run.unread`.
  */
 import { AppError, messageOf, must } from "@patina/base";
-import type { MachineKey } from "./move-regions.js";
-import { hasTable, type NoteRead, notesIn, unfinishedIn } from "./move-screening.js";
-import { type SettleRun, recordUnreadRegion } from "./settle-run.js";
+import type { MachineKey } from "./move-regions.ts";
+import { hasTable, type NoteRead, notesIn, unfinishedIn } from "./move-screening.ts";
+import { type SettleRun, recordUnreadRegion } from "./settle-run.ts";
 
 /**
  * Returns the move notes of each region that responds, and adds the other regions to `unread`. If the caller has

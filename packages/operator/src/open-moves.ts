@@ -6,14 +6,14 @@
  */
 import type { MoveStep } from "@patina/moves";
 import { systemNow } from "@patina/system";
-import type { Fleet } from "./fleet-file.js";
-import { mapLimited } from "./map-limited.js";
-import { progressMessageOf, type MachineKey } from "./move-regions.js";
-import { type MoveProblem, problemOfError } from "./open-move-problems.js";
-import { readNotes, unfinishedMoves } from "./open-move-search.js";
-import { RegionConnections } from "./region-connections.js";
-import { settleOne } from "./settle-one-move.js";
-import { type SettleMoves, type SettleRun, recordUnreadRegion } from "./settle-run.js";
+import type { Fleet } from "./fleet-file.ts";
+import { mapLimited } from "./map-limited.ts";
+import { progressMessageOf, type MachineKey } from "./move-regions.ts";
+import { type MoveProblem, problemOfError } from "./open-move-problems.ts";
+import { readNotes, unfinishedMoves } from "./open-move-search.ts";
+import { RegionConnections } from "./region-connections.ts";
+import { settleOne } from "./settle-one-move.ts";
+import { type SettleMoves, type SettleRun, recordUnreadRegion } from "./settle-run.ts";
 
 export interface OpenMove extends MachineKey, MoveProblem {}
 

@@ -8,8 +8,8 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findAgent, isDenied, rankByFitness } from "./find-agent.js";
-import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.js";
+import { findAgent, isDenied, rankByFitness } from "./find-agent.ts";
+import { entryAgentOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, outOfReach } from "./fleet-file.ts";
 
 /** How many workers are asked at once for their setup, which says whether the fleet is standalone or has routers. */
 const ASKED_AT_ONCE = 5;

@@ -4,8 +4,8 @@
  * simply fail over. If an agent fails, this class switches to another agent of its region, and reruns the whole work.
  */
 import { AppError } from "@patina/base";
-import type { Fleet } from "./fleet-file.js";
-import { isDefiniteRejection, openRegion, type RegionConnection } from "./move-regions.js";
+import type { Fleet } from "./fleet-file.ts";
+import { isDefiniteRejection, openRegion, type RegionConnection } from "./move-regions.ts";
 
 const ATTEMPTS_MAX = 4;
 /** The pause before retrying at an agent that has already failed. */

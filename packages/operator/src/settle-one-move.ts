@@ -15,16 +15,16 @@ import {
   readMoveState,
   type RegionConnection,
   STEPS_MAX,
-} from "./move-regions.js";
-import { connectionForStep } from "./move-step-agent.js";
+} from "./move-regions.ts";
+import { connectionForStep } from "./move-step-agent.ts";
 import {
   type MoveProblem,
   SETTLE as ADVICE_TO_SETTLE,
   problemOfPlan,
   lostRowProblem,
   describeMissingStep,
-} from "./open-move-problems.js";
-import type { SettleRun } from "./settle-run.js";
+} from "./open-move-problems.ts";
+import type { SettleRun } from "./settle-run.ts";
 
 /**
  * Settles one machine's move, and appends the performed steps to `taken`. Returns the problem if the move stays open.

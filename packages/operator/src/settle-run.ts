@@ -3,9 +3,9 @@
  * between regions. A region that fails does not abort the call, and is recorded here as "unread".
  */
 import { AppError } from "@patina/base";
-import type { Fleet } from "./fleet-file.js";
-import { isDefiniteRejection, type MachineKey } from "./move-regions.js";
-import type { RegionConnections } from "./region-connections.js";
+import type { Fleet } from "./fleet-file.ts";
+import { isDefiniteRejection, type MachineKey } from "./move-regions.ts";
+import type { RegionConnections } from "./region-connections.ts";
 
 export interface SettleMoves {
   readonly fleet: Fleet;

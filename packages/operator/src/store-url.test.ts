@@ -1,6 +1,6 @@
 /** Which pairs of URLs name one store. */
 import { expect, test } from "vitest";
-import { isSameStore } from "./store-url.js";
+import { isSameStore } from "./store-url.ts";
 
 const STORE = "s3://bucket/patina?endpoint=https://s3.test&region=one";
 

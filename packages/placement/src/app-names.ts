@@ -4,8 +4,8 @@
  * Most app names have neither capitals nor dots, and take no memory here.
  */
 import { APP_CHARS_MAX } from "@patina/base";
-import { NameTable } from "./names/name-table.js";
-import { emptyBytes } from "./names/page.js";
+import { NameTable } from "./names/name-table.ts";
+import { emptyBytes } from "./names/page.ts";
 
 /** What a lower-case name can refer to, apart from the app with exactly that name. */
 export interface Spellings {

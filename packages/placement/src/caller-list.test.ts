@@ -1,9 +1,9 @@
 /** What a question selects when regions are sick, lost or old. */
 import { defaultEndpointRules as rules, type MachineRow } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import { type CallerList, callerList } from "./caller-list.js";
-import type { EndpointSelection } from "./caller-question.js";
-import type { PlacedRegion, Placement } from "./placement.js";
+import { type CallerList, callerList } from "./caller-list.ts";
+import type { EndpointSelection } from "./caller-question.ts";
+import type { PlacedRegion, Placement } from "./placement.ts";
 
 const places = new Map(["iad", "fra", "syd"].map((name, at) => [name, { lat: 0, lon: 10 * at }]));
 

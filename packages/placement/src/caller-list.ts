@@ -4,14 +4,14 @@
  */
 import { hash32 } from "@patina/base";
 import { CALLER_UNKNOWN, type Endpoint, WEIGHTS } from "@patina/endpoints";
-import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.js";
-import { listRegions } from "./caller-regions.js";
-import { isConfined, regionsInScope, withGapsOfRegion } from "./caller-scope.js";
-import { evaluateHealth } from "./candidates.js";
-import { judgeList } from "./list-verdict.js";
-import type { Plan } from "./lookup-plan.js";
-import { isUnchanged } from "./merge.js";
-import type { Placement } from "./placement.js";
+import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.ts";
+import { listRegions } from "./caller-regions.ts";
+import { isConfined, regionsInScope, withGapsOfRegion } from "./caller-scope.ts";
+import { evaluateHealth } from "./candidates.ts";
+import { judgeList } from "./list-verdict.ts";
+import type { Plan } from "./lookup-plan.ts";
+import { isUnchanged } from "./merge.ts";
+import type { Placement } from "./placement.ts";
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
   readonly local: Placement["local"] | undefined;

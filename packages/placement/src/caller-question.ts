@@ -4,8 +4,8 @@
  * machines with the tag `primary`, nearest to `fra` first. `ListedRegion` is one region's part of the result.
  */
 import type { Endpoint, EndpointRules, RegionShare } from "@patina/endpoints";
-import type { Placement } from "./placement.js";
-import type { Location, Near } from "./near.js";
+import type { Placement } from "./placement.ts";
+import type { Location, Near } from "./near.ts";
 
 export interface EndpointSelection {
   /**

@@ -3,10 +3,10 @@
  * client's traffic among them. Healthy and near regions come first.
  */
 import { canFailOpen, type EndpointRules, sharesOf, type SteeredRegion } from "@patina/endpoints";
-import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.js";
-import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.js";
-import { contactIn, distanceTo, type Location, nearestFirst } from "./near.js";
-import type { PlacedRegion } from "./placement.js";
+import type { EndpointSelection, KnownApp, ListedRegion, Viewpoint } from "./caller-question.ts";
+import { type Candidate, type Candidates, isOfLostRegion } from "./candidates.ts";
+import { contactIn, distanceTo, type Location, nearestFirst } from "./near.ts";
+import type { PlacedRegion } from "./placement.ts";
 
 /** Returns the regions in order of preference, each with its machines and its share of the traffic. */
 export function listRegions(

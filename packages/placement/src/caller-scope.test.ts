@@ -1,9 +1,9 @@
 /** Tests the endpoint lists of a local app. */
 import { CALLER_UNKNOWN, defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import { type CallerList, callerList, withEndpoints } from "./caller-list.js";
-import type { EndpointSelection, KnownApp, Viewpoint } from "./caller-question.js";
-import { type PlacedRegion, type Placement, placementOf } from "./placement.js";
+import { type CallerList, callerList, withEndpoints } from "./caller-list.ts";
+import type { EndpointSelection, KnownApp, Viewpoint } from "./caller-question.ts";
+import { type PlacedRegion, type Placement, placementOf } from "./placement.ts";
 
 const places = new Map(["iad", "fra", "syd"].map((name, at) => [name, { lat: 0, lon: 10 * at }]));
 const ROUTER: Viewpoint = { rules: { ...defaultEndpointRules, spills: true }, places };

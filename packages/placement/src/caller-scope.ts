@@ -3,8 +3,8 @@
  * that one, so no failure, spill or drain can send the caller elsewhere. Every interface gets this rule through
  * `callerList`.
  */
-import type { EndpointSelection, KnownApp, Viewpoint } from "./caller-question.js";
-import { listsMachines } from "./placement.js";
+import type { EndpointSelection, KnownApp, Viewpoint } from "./caller-question.ts";
+import { listsMachines } from "./placement.ts";
 
 /**
  * Returns the regions from which the caller may get endpoints, or undefined for any. The list is empty if the app is

@@ -15,8 +15,8 @@ import {
   type ListedMachine,
   listMachines,
 } from "@patina/endpoints";
-import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.js";
-import type { PlacedRegion } from "./placement.js";
+import { type KnownApp, type EndpointSelection, requestedRegionNames, type Viewpoint } from "./caller-question.ts";
+import type { PlacedRegion } from "./placement.ts";
 
 export interface Candidate extends ListedMachine {
   readonly endpoint: Endpoint;

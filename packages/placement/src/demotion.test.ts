@@ -2,9 +2,9 @@
 import { countByHealth, defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { type CallerList, callerList } from "./caller-list.js";
-import type { EndpointSelection } from "./caller-question.js";
-import type { PlacedRegion } from "./placement.js";
+import { type CallerList, callerList } from "./caller-list.ts";
+import type { EndpointSelection } from "./caller-question.ts";
+import type { PlacedRegion } from "./placement.ts";
 
 const NAMES = ["iad", "fra", "syd"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));

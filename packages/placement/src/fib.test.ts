@@ -1,7 +1,7 @@
 /** The forwarding map. */
 import { hash32, HLC_MAX } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { Fib, type Route } from "./fib.js";
+import { Fib, type Route } from "./fib.ts";
 
 const route = (region: string): Route => ({ region, class: "serving", generation: 1, highWater: 1n });
 

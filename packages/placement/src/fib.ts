@@ -5,12 +5,12 @@
  * app's routes are replaced as a whole, so a reader never sees a mixture of old and new routes.
  */
 import { assert, PartSums } from "@patina/base";
-import { AppNames } from "./app-names.js";
-import { NameTable } from "./names/name-table.js";
-import { emptyBytes } from "./names/page.js";
-import { type Route, RouteCodec } from "./route-codec.js";
+import { AppNames } from "./app-names.ts";
+import { NameTable } from "./names/name-table.ts";
+import { emptyBytes } from "./names/page.ts";
+import { type Route, RouteCodec } from "./route-codec.ts";
 
-export type { PlacementClass, Route } from "./route-codec.js";
+export type { PlacementClass, Route } from "./route-codec.ts";
 
 /**
  * The most regions per app. No fleet has this many, so further routes must come from damaged rows, and are left out.

@@ -1,7 +1,7 @@
 /** How regions are graded by age. */
 import { expect, test } from "vitest";
-import { defaultRouterConfig } from "./config.js";
-import { gradeOf, gradesOf } from "./grade.js";
+import { defaultRouterConfig } from "./config.ts";
+import { gradeOf, gradesOf } from "./grade.ts";
 
 const NOW_MS = 1_700_000_000_000;
 

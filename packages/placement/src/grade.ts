@@ -5,8 +5,8 @@
  * (RFC 9494).
  */
 import type { Now } from "@patina/base";
-import type { RouterConfig } from "./config.js";
-import type { Location } from "./near.js";
+import type { RouterConfig } from "./config.ts";
+import type { Location } from "./near.ts";
 
 export type Grade = "live" | "fresh" | "stale" | "expired";
 

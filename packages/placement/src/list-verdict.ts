@@ -13,10 +13,10 @@ import {
   requestedRegionNames,
   type TooOld,
   type Viewpoint,
-} from "./caller-question.js";
-import { type Candidates, isListable } from "./candidates.js";
-import type { Missing } from "./lookup-plan.js";
-import type { PlacedRegion } from "./placement.js";
+} from "./caller-question.ts";
+import { type Candidates, isListable } from "./candidates.ts";
+import type { Missing } from "./lookup-plan.ts";
+import type { PlacedRegion } from "./placement.ts";
 
 interface ListVerdict {
   readonly isUnknown: boolean;

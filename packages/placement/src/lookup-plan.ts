@@ -3,9 +3,9 @@
  * (`RouterView`) into a `Plan`.
  */
 import type { Contact, EndpointRules } from "@patina/endpoints";
-import type { Fib, PlacementClass } from "./fib.js";
-import type { Grade, RegionState } from "./grade.js";
-import type { Near } from "./near.js";
+import type { Fib, PlacementClass } from "./fib.ts";
+import type { Grade, RegionState } from "./grade.ts";
+import type { Near } from "./near.ts";
 
 export interface ResolveOptions {
   /** Prefers the regions nearest to this region or place. */

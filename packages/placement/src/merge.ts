@@ -16,8 +16,8 @@ import {
   type RegionMachines,
   truncateMachines,
 } from "@patina/endpoints";
-import type { Missing, Plan, PlannedRequest } from "./lookup-plan.js";
-import { AS_MINORITY } from "./near.js";
+import type { Missing, Plan, PlannedRequest } from "./lookup-plan.ts";
+import { AS_MINORITY } from "./near.ts";
 import {
   type Correction,
   type InstanceRow,
@@ -28,7 +28,7 @@ import {
   placementOf,
   type RegionAnswer,
   type RegionDetails,
-} from "./placement.js";
+} from "./placement.ts";
 
 const SHORTENED = "its rows are too large to be sent in full";
 const BEHIND = "its agents are still catching up";

@@ -1,6 +1,6 @@
 /** Distances to regions. */
 import { expect, test } from "vitest";
-import { distanceTo, type Location, rttRank } from "./near.js";
+import { distanceTo, type Location, rttRank } from "./near.ts";
 
 const PLACES: Readonly<Record<string, Location>> = {
   iad: { lat: 38.95, lon: -77.45 },

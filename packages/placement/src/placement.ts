@@ -3,9 +3,9 @@
  * gives a `RegionAnswer`, which becomes a `PlacedRegion` in the app's `Placement`.
  */
 import type { Contact, Endpoint, RegionMachines } from "@patina/endpoints";
-import type { PlacementClass } from "./fib.js";
-import type { Grade } from "./grade.js";
-import type { Missing } from "./lookup-plan.js";
+import type { PlacementClass } from "./fib.ts";
+import type { Grade } from "./grade.ts";
+import type { Missing } from "./lookup-plan.ts";
 
 /** One machine as the region stores it. The router does not read it. */
 export type InstanceRow = Readonly<Record<string, unknown>>;

@@ -10,12 +10,12 @@
  * For example, `shop` has a route to `iad`, and the heartbeat of `fra` is overdue: ask `iad`, and fall back to `fra`.
  */
 import { type Now, rendezvous } from "@patina/base";
-import { checkRouterConfig, type RouterConfig } from "./config.js";
-import type { Route } from "./fib.js";
-import { gradeOf } from "./grade.js";
-import type { Missing, Plan, PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.js";
-import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.js";
-import { UNKNOWN_REGION, UNWANTED_REGION } from "./placement.js";
+import { checkRouterConfig, type RouterConfig } from "./config.ts";
+import type { Route } from "./fib.ts";
+import { gradeOf } from "./grade.ts";
+import type { Missing, Plan, PlannedRequest, ResolveOptions, RouterView } from "./lookup-plan.ts";
+import { distanceTo, type Location, type Near, healthRankOf, rttRank } from "./near.ts";
+import { UNKNOWN_REGION, UNWANTED_REGION } from "./placement.ts";
 
 export function planResolve(
   view: RouterView,

@@ -1,6 +1,6 @@
 /** What a router concludes from the order of a region's heartbeats. */
 import { expect, test } from "vitest";
-import { Publishers } from "./publishers.js";
+import { Publishers } from "./publishers.ts";
 
 test.each([
   ["one publisher", "aaaa", [0, 5000, 10_000, 15_000], 15_000],

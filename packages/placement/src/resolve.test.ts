@@ -1,14 +1,14 @@
 /** Complete resolutions: the plan, the regions' answers, and the merged result. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { defaultRouterConfig, testRouterConfig } from "./config.js";
-import { Fib, type PlacementClass } from "./fib.js";
-import type { RegionState } from "./grade.js";
-import { placementResponse } from "./caller-list.js";
-import { correctionsOf, mergeRegions } from "./merge.js";
-import type { Placement, RegionAnswer } from "./placement.js";
-import type { Plan, ResolveOptions, RouterView } from "./lookup-plan.js";
-import { planResolve } from "./plan.js";
+import { defaultRouterConfig, testRouterConfig } from "./config.ts";
+import { Fib, type PlacementClass } from "./fib.ts";
+import type { RegionState } from "./grade.ts";
+import { placementResponse } from "./caller-list.ts";
+import { correctionsOf, mergeRegions } from "./merge.ts";
+import type { Placement, RegionAnswer } from "./placement.ts";
+import type { Plan, ResolveOptions, RouterView } from "./lookup-plan.ts";
+import { planResolve } from "./plan.ts";
 
 const NOW = { monotonicMs: 1_000, wallMs: 1_700_000_000_000 };
 const AGES = { fresh: 1_000, stale: 60_000, expired: 3_600_000 } as const;

@@ -4,7 +4,7 @@
  * number and its timestamp, which takes nine bytes, or ten in a fleet with more than 64 regions.
  */
 import { type Hlc, must } from "@patina/base";
-import { append, appendLength as appendOneOrTwoBytes, type Bytes } from "./names/page.js";
+import { append, appendLength as appendOneOrTwoBytes, type Bytes } from "./names/page.ts";
 
 /** `serving` if the app has a started machine in the region, and otherwise `standby`. */
 export type PlacementClass = "serving" | "standby";

@@ -2,10 +2,10 @@
 import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { PlacedRegion } from "./placement.js";
-import { type CallerList, callerList, machineShares } from "./caller-list.js";
-import type { EndpointSelection, Viewpoint } from "./caller-question.js";
-import { AS_MINORITY } from "./near.js";
+import type { PlacedRegion } from "./placement.ts";
+import { type CallerList, callerList, machineShares } from "./caller-list.ts";
+import type { EndpointSelection, Viewpoint } from "./caller-question.ts";
+import { AS_MINORITY } from "./near.ts";
 
 type Caller = EndpointSelection & Viewpoint;
 

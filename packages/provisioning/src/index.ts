@@ -7,8 +7,8 @@
  *   hosts/    the fleet directory, join bundles, enrolment and installation
  *   check/    checks of whether an agent could start on this host
  */
-export { type Finding } from "./finding.js";
-export { FleetDir } from "./hosts/fleet-dir.js";
+export { type Finding } from "./finding.ts";
+export { FleetDir } from "./hosts/fleet-dir.ts";
 export {
   AGENT_PORTS,
   apiOf,
@@ -18,42 +18,42 @@ export {
   type FleetPlan,
   type FleetHost,
   portsOf,
-} from "./hosts/fleet-plan.js";
-export { assertSeparateStore, hasOnlyOwnStores, hasS3Identity, readCredentialsFile } from "./hosts/own-stores.js";
-export { withNeighboursMarked } from "./hosts/plan-changes.js";
-export { groupIdOf } from "./hosts/agent-user.js";
-export { enrol } from "./hosts/enrol.js";
-export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environment-file.js";
-export { withHost } from "./hosts/fleet-growth.js";
-export { grantAgentsReadAccess, restrictEnvironmentFiles } from "./hosts/host-access.js";
-export { bytesOf, installRegisterFlags, planVariables, variablesSchema } from "./hosts/host-settings.js";
-export { DEFAULT_DIRECTORIES, installJoinBundle, planConfig } from "./hosts/install.js";
-export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bundle.js";
-export { beginRound, hostsBehind, hostsInRound, nextRotationRound, type Round, ROUNDS } from "./hosts/rotation.js";
-export { createJoinToken, prepareSigner } from "./hosts/signers.js";
-export { checkStaged, type Received } from "./hosts/staging.js";
+} from "./hosts/fleet-plan.ts";
+export { assertSeparateStore, hasOnlyOwnStores, hasS3Identity, readCredentialsFile } from "./hosts/own-stores.ts";
+export { withNeighboursMarked } from "./hosts/plan-changes.ts";
+export { groupIdOf } from "./hosts/agent-user.ts";
+export { enrol } from "./hosts/enrol.ts";
+export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environment-file.ts";
+export { withHost } from "./hosts/fleet-growth.ts";
+export { grantAgentsReadAccess, restrictEnvironmentFiles } from "./hosts/host-access.ts";
+export { bytesOf, installRegisterFlags, planVariables, variablesSchema } from "./hosts/host-settings.ts";
+export { DEFAULT_DIRECTORIES, installJoinBundle, planConfig } from "./hosts/install.ts";
+export { type JoinBundle, joinBundleFor, readJoinBundle } from "./hosts/join-bundle.ts";
+export { beginRound, hostsBehind, hostsInRound, nextRotationRound, type Round, ROUNDS } from "./hosts/rotation.ts";
+export { createJoinToken, prepareSigner } from "./hosts/signers.ts";
+export { checkStaged, type Received } from "./hosts/staging.ts";
 export {
   ensureStartedSettings,
   loadVariablesOfUnit,
   settingsBeforeReload,
   settingsOfUnit,
-} from "./hosts/started-settings.js";
-export { watchStart } from "./hosts/start-watch.js";
-export { createUser, giveRouterOwnUser } from "./hosts/create-users.js";
-export { hasSystemd, startService } from "./hosts/systemd.js";
-export { agentServiceOf, unitsOf } from "./hosts/units.js";
-export { home, PROGRAMS } from "./programs.js";
+} from "./hosts/started-settings.ts";
+export { watchStart } from "./hosts/start-watch.ts";
+export { createUser, giveRouterOwnUser } from "./hosts/create-users.ts";
+export { hasSystemd, startService } from "./hosts/systemd.ts";
+export { agentServiceOf, unitsOf } from "./hosts/units.ts";
+export { home, PROGRAMS } from "./programs.ts";
 export {
   type AuthorityDir,
   createAuthorityDir,
   isAuthorityDir,
   openAuthorityDir,
   signersAuthorityIn,
-} from "./tls/authority-dir.js";
-export { issueClient, replacedSerials } from "./tls/client-dir.js";
-export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.js";
-export { showFile, type ShownCertificate } from "./tls/show-file.js";
-export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.js";
-export { checkAgent } from "./check/check-agent.js";
-export { featureSections } from "./feature-sections.js";
-export { conflictOnHost, isAgentRunning } from "./hosts/running-agents.js";
+} from "./tls/authority-dir.ts";
+export { issueClient, replacedSerials } from "./tls/client-dir.ts";
+export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.ts";
+export { showFile, type ShownCertificate } from "./tls/show-file.ts";
+export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.ts";
+export { checkAgent } from "./check/check-agent.ts";
+export { featureSections } from "./feature-sections.ts";
+export { conflictOnHost, isAgentRunning } from "./hosts/running-agents.ts";

@@ -3,7 +3,7 @@
  * to disappear at once, it is more likely that the publisher's data is wrong than that they have stopped. The apps then
  * stay in the index until an operator confirms that they are gone.
  */
-import type { SummaryConfig } from "./config.js";
+import type { SummaryConfig } from "./config.ts";
 
 export class Brake {
   readonly #config: SummaryConfig;

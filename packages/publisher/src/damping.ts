@@ -3,7 +3,7 @@
  * repeatedly ("flaps") stays published for longer each time, so that it does not keep rewriting the index. BGP's flap
  * damping (RFC 2439) hides a flapping route instead, which would prolong the outage.
  */
-import type { SummaryConfig } from "./config.js";
+import type { SummaryConfig } from "./config.ts";
 
 interface Flaps {
   readonly count: number;

@@ -3,11 +3,11 @@
  * then find a row that an earlier publisher wrote, say for the app `web`, and that is not among its own rows. Usually
  * `web` has since left the region, so the row is a "ghost" that must be withdrawn.
  */
-import type { SummaryConfig } from "./config.js";
-import { isNewerThanLocalData } from "./index-repair.js";
-import type { Overflow } from "./overflow.js";
-import type { Row, Rows } from "./rows.js";
-import type { IndexRow } from "./summary-messages.js";
+import type { SummaryConfig } from "./config.ts";
+import { isNewerThanLocalData } from "./index-repair.ts";
+import type { Overflow } from "./overflow.ts";
+import type { Row, Rows } from "./rows.ts";
+import type { IndexRow } from "./summary-messages.ts";
 
 /**
  * Returns the ghosts among `indexRows`, for the caller to withdraw. It also adds them to `ownRows`, this agent's list

@@ -3,8 +3,8 @@
  * that were read back from it. A row's `class` is `serving` or `standby`, and is undefined if the row was withdrawn.
  */
 import { amongParts, type IndexParts } from "@patina/base";
-import type { PlacementClass, Row } from "./rows.js";
-import type { IndexRow } from "./summary-messages.js";
+import type { PlacementClass, Row } from "./rows.ts";
+import type { IndexRow } from "./summary-messages.ts";
 
 /** The index is divided into hash buckets ("parts"). If `partsRead` is given, only those buckets are compared. */
 export function rowsToRepublish(

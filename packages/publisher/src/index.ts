@@ -4,10 +4,10 @@
  * limits removals. It also decides which agent publishes, to which router, and when the index is audited. It must not
  * read the database or send anything: `regional/src/publisher/` does both.
  */
-export { defaultSummaryConfig } from "./config.js";
-export type { PlacementClass } from "./rows.js";
-export { isFitToPublish } from "./publishing/election.js";
-export { Publisher } from "./publishing/publisher.js";
+export { defaultSummaryConfig } from "./config.ts";
+export type { PlacementClass } from "./rows.ts";
+export { isFitToPublish } from "./publishing/election.ts";
+export { Publisher } from "./publishing/publisher.ts";
 export type {
   PublisherCounts,
   PublisherEffect,
@@ -15,11 +15,11 @@ export type {
   Heartbeat,
   IndexedRow,
   IndexSums,
-} from "./publishing/messages.js";
-export { type PublisherConfig, defaultPublisherConfig, testPublisherConfig } from "./publishing/config.js";
-export type { AuditRequest } from "./publishing/audit-rounds.js";
-export type { SummaryRow } from "./publishing/outbox.js";
-export type { RegionMember, RegionView } from "./publishing/region-view.js";
-export type { PublishedHeartbeat } from "./publishing/publisher-failover.js";
-export { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "./router-list.js";
-export { type KnownHere, OtherAgents, type RegionAtRouter } from "./other-agents.js";
+} from "./publishing/messages.ts";
+export { type PublisherConfig, defaultPublisherConfig, testPublisherConfig } from "./publishing/config.ts";
+export type { AuditRequest } from "./publishing/audit-rounds.ts";
+export type { SummaryRow } from "./publishing/outbox.ts";
+export type { RegionMember, RegionView } from "./publishing/region-view.ts";
+export type { PublishedHeartbeat } from "./publishing/publisher-failover.ts";
+export { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "./router-list.ts";
+export { type KnownHere, OtherAgents, type RegionAtRouter } from "./other-agents.ts";

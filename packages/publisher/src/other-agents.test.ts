@@ -1,6 +1,6 @@
 /** What an agent concludes from a heartbeat that names agents which it does not know. */
 import { expect, test } from "vitest";
-import { OtherAgents } from "./other-agents.js";
+import { OtherAgents } from "./other-agents.ts";
 
 const ALONE = { apis: new Set(["self"]), hasPast: false };
 const OTHERS = { apis: ["other", "self"], ageMs: 1000 };

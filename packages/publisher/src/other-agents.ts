@@ -7,7 +7,7 @@
  * - `isUndivided`: is this side the only one that publishes the region's apps?
  * - `rival`: which agent is publishing from the other side of a partition?
  */
-import { RivalPublisher } from "./rival-publisher.js";
+import { RivalPublisher } from "./rival-publisher.ts";
 
 export interface RegionAtRouter {
   /** The URL of the publisher, followed by those of the agents that it could reach. */

@@ -4,7 +4,7 @@
  * some apps, and never report a waiting app as absent.
  */
 import type { Hlc } from "@patina/base";
-import type { PlacementClass } from "./rows.js";
+import type { PlacementClass } from "./rows.ts";
 
 export interface WaitingApp {
   readonly app: string;

@@ -7,10 +7,10 @@
  * 2. Due: the row waits for the `Brake`, which limits mass removals. If 500 of 1000 apps vanish at once, for example,
  *    the publisher's data is probably wrong, and the brake blocks all due rows.
  */
-import { Brake } from "./brake.js";
-import type { SummaryConfig } from "./config.js";
-import { Damping } from "./damping.js";
-import type { Row } from "./rows.js";
+import { Brake } from "./brake.ts";
+import type { SummaryConfig } from "./config.ts";
+import { Damping } from "./damping.ts";
+import type { Row } from "./rows.ts";
 
 export class PendingRemovals {
   readonly #config: SummaryConfig;

@@ -4,8 +4,8 @@
  * either died since, or is a "rival": the publisher on the other side of a partition. Agents are identified by their
  * URLs.
  */
-import { RecentMembers } from "./recent-members.js";
-import { hasKeptPublishing, type Suspect } from "./rival-suspect.js";
+import { RecentMembers } from "./recent-members.ts";
+import { hasKeptPublishing, type Suspect } from "./rival-suspect.ts";
 
 interface LastHeartbeat {
   /** Undefined if the router has no heartbeat. */

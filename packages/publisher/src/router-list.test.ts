@@ -1,6 +1,6 @@
 /** How a worker's list of global agents follows the global tier. */
 import { expect, test } from "vitest";
-import { afterAnswers, LEARNED_ROUTERS_MAX, type RouterList, routersInOrder, withRouters } from "./router-list.js";
+import { afterAnswers, LEARNED_ROUTERS_MAX, type RouterList, routersInOrder, withRouters } from "./router-list.ts";
 
 const [A, B, C] = ["https://a:8080", "https://b:8080", "https://c:8080"];
 const FIRST: RouterList = { configured: [A], learned: [], silent: [] };

@@ -9,10 +9,10 @@
  * publish, reports for the operator, and requests for a timer.
  */
 import type { Now } from "@patina/base";
-import type { PendingRemovals } from "./pending-removals.js";
-import type { RowSlots } from "./row-slots.js";
-import type { Row } from "./rows.js";
-import type { SummaryEffect, SummaryTimer } from "./summary-messages.js";
+import type { PendingRemovals } from "./pending-removals.ts";
+import type { RowSlots } from "./row-slots.ts";
+import type { Row } from "./rows.ts";
+import type { SummaryEffect, SummaryTimer } from "./summary-messages.ts";
 
 const NO_TIMER = Infinity;
 

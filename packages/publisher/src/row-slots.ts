@@ -3,11 +3,11 @@
  * rows, so further apps wait in the overflow until there is room. Each method returns the changes to publish.
  */
 import { assert, type Hlc } from "@patina/base";
-import type { SummaryConfig } from "./config.js";
-import type { Overflow } from "./overflow.js";
-import type { PlacementClass, Row, Rows } from "./rows.js";
-import type { SummaryEffect } from "./summary-messages.js";
-import { WithdrawnStamps } from "./withdrawn-stamps.js";
+import type { SummaryConfig } from "./config.ts";
+import type { Overflow } from "./overflow.ts";
+import type { PlacementClass, Row, Rows } from "./rows.ts";
+import type { SummaryEffect } from "./summary-messages.ts";
+import { WithdrawnStamps } from "./withdrawn-stamps.ts";
 
 export class RowSlots {
   readonly #config: SummaryConfig;

@@ -7,7 +7,7 @@
  * timestamp: of two changes to a row, the index keeps the later one.
  */
 import type { Hlc, IndexParts } from "@patina/base";
-import type { PlacementClass } from "./rows.js";
+import type { PlacementClass } from "./rows.ts";
 
 /**
  * A timer for delayed withdrawals, due at `atMs` on the monotonic clock. Each new timer replaces the previous timer.

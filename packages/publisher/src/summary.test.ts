@@ -1,11 +1,11 @@
 /** A publisher's summary, step by step in virtual time. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { Brake } from "./brake.js";
-import { defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "./config.js";
-import type { PlacementClass } from "./rows.js";
-import type { IndexRow, SummaryEffect, SummaryInput, SummaryTimer } from "./summary-messages.js";
-import { Summary } from "./summary.js";
+import { Brake } from "./brake.ts";
+import { defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "./config.ts";
+import type { PlacementClass } from "./rows.ts";
+import type { IndexRow, SummaryEffect, SummaryInput, SummaryTimer } from "./summary-messages.ts";
+import { Summary } from "./summary.ts";
 
 /** A summary with its timers, and the index that results from its effects. */
 class Publisher {

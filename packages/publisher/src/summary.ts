@@ -5,15 +5,15 @@
  * (`highWater`).
  */
 import { type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
-import { checkSummaryConfig, type SummaryConfig } from "./config.js";
-import { rowsToRepublish } from "./index-repair.js";
-import { Overflow } from "./overflow.js";
-import { type PlacementClass, Rows } from "./rows.js";
-import { adoptGhosts } from "./ghost-rows.js";
-import { RowRemover } from "./row-remover.js";
-import { publishEffect, RowSlots } from "./row-slots.js";
-import { PendingRemovals } from "./pending-removals.js";
-import type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput } from "./summary-messages.js";
+import { checkSummaryConfig, type SummaryConfig } from "./config.ts";
+import { rowsToRepublish } from "./index-repair.ts";
+import { Overflow } from "./overflow.ts";
+import { type PlacementClass, Rows } from "./rows.ts";
+import { adoptGhosts } from "./ghost-rows.ts";
+import { RowRemover } from "./row-remover.ts";
+import { publishEffect, RowSlots } from "./row-slots.ts";
+import { PendingRemovals } from "./pending-removals.ts";
+import type { IndexRow, SummaryCounts, SummaryEffect, SummaryInput } from "./summary-messages.ts";
 
 export class Summary {
   readonly #config: SummaryConfig;

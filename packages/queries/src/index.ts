@@ -7,8 +7,8 @@
  *   engine/    turns the keys of changed rows into changes of live queries. It has no clock, thread or process
  *   live/      the thread and the processes in which that engine runs, and the streams to its clients
  */
-export { realText, typedCellsText } from "./engine/value-text.js";
-export { defaultLiveQueriesConfig } from "./live/config.js";
-export { LiveQueriesHost } from "./live/host.js";
-export { type Requester, defaultReaderPoolConfig, ReaderPool, type RunTrial } from "./readers/pool.js";
-export { serveQueries } from "./readers/serve-queries.js";
+export { realText, typedCellsText } from "./engine/value-text.ts";
+export { defaultLiveQueriesConfig } from "./live/config.ts";
+export { LiveQueriesHost } from "./live/host.ts";
+export { type Requester, defaultReaderPoolConfig, ReaderPool, type RunTrial } from "./readers/pool.ts";
+export { serveQueries } from "./readers/serve-queries.ts";

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { freePorts } from "@patina/security/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { waitForAgent } from "./agent-wait.js";
+import { waitForAgent } from "./agent-wait.ts";
 
 async function serving(listener: RequestListener): Promise<string> {
   const server = createServer(listener);

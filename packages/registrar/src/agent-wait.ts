@@ -6,7 +6,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, ERRORS } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import type { Say } from "./say.js";
+import type { Say } from "./say.ts";
 
 const RETRY_AFTER_MS = 1000;
 const LOG_EVERY_MS = 60_000;

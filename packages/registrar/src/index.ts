@@ -12,10 +12,10 @@
  *   compare/      finds the differences between Consul's catalog and Patina's
  *   kubernetes/   registers the pods of a cluster, whose rows have no worker
  */
-export { waitForAgent } from "./agent-wait.js";
-export { assertMayRead, compareCatalogs, type Compared, datacentersOf } from "./compare/catalogs.js";
-export { isNamedBy } from "./compare/differences.js";
-export { ConsulApi } from "./follow/consul-api.js";
-export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";
-export { keepRegistered, leave } from "./registering.js";
-export type { Worker } from "./open-sources.js";
+export { waitForAgent } from "./agent-wait.ts";
+export { assertMayRead, compareCatalogs, type Compared, datacentersOf } from "./compare/catalogs.ts";
+export { isNamedBy } from "./compare/differences.ts";
+export { ConsulApi } from "./follow/consul-api.ts";
+export { keepClusterRegistered, leaveCluster } from "./registering-cluster.ts";
+export { keepRegistered, leave } from "./registering.ts";
+export type { Worker } from "./open-sources.ts";

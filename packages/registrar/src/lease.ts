@@ -10,7 +10,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { monotonicMs } from "@patina/system";
-import { isRefusal } from "./refusal.js";
+import { isRefusal } from "./refusal.ts";
 
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;

@@ -8,21 +8,21 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import type { Self } from "@patina/consul-protocol";
-import { relayToConsulListener, relayToOwnAgent } from "./consul/catalog-relay.js";
-import { ConsulAgent } from "./consul/consul-agent.js";
-import { type ReadOtherRows, readOtherRows } from "./containers/compose-names.js";
-import type { ContainerSettings } from "./containers/container.js";
-import { Docker } from "./containers/docker.js";
-import { ServiceFiles } from "./files/service-files.js";
-import type { ConsulApi } from "./follow/consul-api.js";
-import type { Names } from "./follow/confirmed-services.js";
-import { FollowedConsul } from "./follow/followed-consul.js";
-import { switchConsulMode } from "./follow/switching.js";
-import type { Source, SourceName } from "./listing.js";
-import { OwnRows } from "./own-rows.js";
-import type { StoredRows } from "./row-changes.js";
-import type { Say } from "./say.js";
-import type { WorkerAddress } from "./worker-address.js";
+import { relayToConsulListener, relayToOwnAgent } from "./consul/catalog-relay.ts";
+import { ConsulAgent } from "./consul/consul-agent.ts";
+import { type ReadOtherRows, readOtherRows } from "./containers/compose-names.ts";
+import type { ContainerSettings } from "./containers/container.ts";
+import { Docker } from "./containers/docker.ts";
+import { ServiceFiles } from "./files/service-files.ts";
+import type { ConsulApi } from "./follow/consul-api.ts";
+import type { Names } from "./follow/confirmed-services.ts";
+import { FollowedConsul } from "./follow/followed-consul.ts";
+import { switchConsulMode } from "./follow/switching.ts";
+import type { Source, SourceName } from "./listing.ts";
+import { OwnRows } from "./own-rows.ts";
+import type { StoredRows } from "./row-changes.ts";
+import type { Say } from "./say.ts";
+import type { WorkerAddress } from "./worker-address.ts";
 
 export interface Worker {
   /** A client for the worker's own agent. */

@@ -7,9 +7,9 @@ import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { FAILING_TAG, NO_WORKER, rowPrefix } from "@patina/endpoints";
-import { isRefusal } from "./refusal.js";
-import { type Change, planChanges, type Row, type StoredRows } from "./row-changes.js";
-import type { Say } from "./say.js";
+import { isRefusal } from "./refusal.ts";
+import { type Change, planChanges, type Row, type StoredRows } from "./row-changes.ts";
+import type { Say } from "./say.ts";
 
 /**
  * The values of `tags` that contain no tag from a user. Dropping them in a table without that column needs no warning.

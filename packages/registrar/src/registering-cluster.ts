@@ -5,17 +5,17 @@
  */
 import { AppError } from "@patina/base";
 import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
-import { HealthChecks } from "./checks/health.js";
-import { TtlReports } from "./checks/ttl-reports.js";
-import type { ApiServerOptions } from "./kubernetes/api-server.js";
-import { Cluster } from "./kubernetes/cluster.js";
-import { OriginError, assertNoOtherClusterRows } from "./kubernetes/origin.js";
-import { Lease } from "./lease.js";
-import type { Worker } from "./open-sources.js";
-import { OwnRows } from "./own-rows.js";
-import { leaveSource } from "./registering.js";
-import { Registrar } from "./registrar.js";
-import type { WorkerLocation } from "./worker-address.js";
+import { HealthChecks } from "./checks/health.ts";
+import { TtlReports } from "./checks/ttl-reports.ts";
+import type { ApiServerOptions } from "./kubernetes/api-server.ts";
+import { Cluster } from "./kubernetes/cluster.ts";
+import { OriginError, assertNoOtherClusterRows } from "./kubernetes/origin.ts";
+import { Lease } from "./lease.ts";
+import type { Worker } from "./open-sources.ts";
+import { OwnRows } from "./own-rows.ts";
+import { leaveSource } from "./registering.ts";
+import { Registrar } from "./registrar.ts";
+import type { WorkerLocation } from "./worker-address.ts";
 
 /** A placeholder for the worker's address, which is never needed, because each pod has its own. */
 const UNUSED_ADDRESS: WorkerLocation = { host: "", resolved: [], inner: [] };

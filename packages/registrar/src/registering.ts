@@ -4,18 +4,18 @@
  * `Registrar` for each source, and `leave` implements `--leave`.
  */
 import { AppError } from "@patina/base";
-import { waitForAgent } from "./agent-wait.js";
-import { HealthChecks } from "./checks/health.js";
-import { TtlReports } from "./checks/ttl-reports.js";
-import { Registrations } from "./consul/registrations.js";
-import { Lease } from "./lease.js";
-import { SOURCES } from "./listing.js";
-import { openSources, type Sources, withCurrentHost, type Worker } from "./open-sources.js";
-import { OwnRows } from "./own-rows.js";
-import { Registrar } from "./registrar.js";
-import type { StoredRows } from "./row-changes.js";
-import { forgetState, type StateLocation } from "./state-file.js";
-import { WorkerAddress } from "./worker-address.js";
+import { waitForAgent } from "./agent-wait.ts";
+import { HealthChecks } from "./checks/health.ts";
+import { TtlReports } from "./checks/ttl-reports.ts";
+import { Registrations } from "./consul/registrations.ts";
+import { Lease } from "./lease.ts";
+import { SOURCES } from "./listing.ts";
+import { openSources, type Sources, withCurrentHost, type Worker } from "./open-sources.ts";
+import { OwnRows } from "./own-rows.ts";
+import { Registrar } from "./registrar.ts";
+import type { StoredRows } from "./row-changes.ts";
+import { forgetState, type StateLocation } from "./state-file.ts";
+import { WorkerAddress } from "./worker-address.ts";
 
 /** Keeps the worker's rows in step with the `wanted` sources until `stop` aborts. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {

@@ -9,9 +9,9 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { PassWaiters } from "./pass-waiters.js";
-import { RowSync, type RowSyncOptions } from "./row-sync.js";
-import { UnreadableSource } from "./unreadable-source.js";
+import { PassWaiters } from "./pass-waiters.ts";
+import { RowSync, type RowSyncOptions } from "./row-sync.ts";
+import { UnreadableSource } from "./unreadable-source.ts";
 
 export interface RegistrarOptions extends RowSyncOptions {
   /** Whether an error should make the registrar exit. All other errors are retried. */

@@ -8,17 +8,17 @@
  */
 import { describingMeta, FAILING_TAG, formatAddress, type MachineStatus } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
-import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.js";
-import { type Lease, leaseReportOf, shortLine } from "./lease.js";
-import { type DiscoveredService, type Reason, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
-import type { OwnRows } from "./own-rows.js";
-import type { Row, StoredRows } from "./row-changes.js";
-import type { Say } from "./say.js";
-import { type JudgedService, Starts } from "./starts.js";
-import { UnlistedRows } from "./unlisted-row.js";
-import { readSource } from "./unreadable-source.js";
-import { countsAsFailing, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.js";
-import type { WorkerLocation } from "./worker-address.js";
+import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.ts";
+import { type Lease, leaseReportOf, shortLine } from "./lease.ts";
+import { type DiscoveredService, type Reason, type Source, type SourceName, WHOLE_WORKER } from "./listing.ts";
+import type { OwnRows } from "./own-rows.ts";
+import type { Row, StoredRows } from "./row-changes.ts";
+import type { Say } from "./say.ts";
+import { type JudgedService, Starts } from "./starts.ts";
+import { UnlistedRows } from "./unlisted-row.ts";
+import { readSource } from "./unreadable-source.ts";
+import { countsAsFailing, reasonText, keepReasonIfSameCause, type Verdict, verdictOn } from "./verdict.ts";
+import type { WorkerLocation } from "./worker-address.ts";
 
 export interface RowSyncOptions {
   readonly name: SourceName;

@@ -1,11 +1,11 @@
 /** The status that a registrar gives a service in the course of its life. */
 import { statusText } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import { servicesOf } from "./containers/services.js";
-import type { DiscoveredService } from "./listing.js";
-import { STARTING_MS_MAX, Starts } from "./starts.js";
-import { serviceOfRow } from "./unlisted-row.js";
-import { verdictOn } from "./verdict.js";
+import { servicesOf } from "./containers/services.ts";
+import type { DiscoveredService } from "./listing.ts";
+import { STARTING_MS_MAX, Starts } from "./starts.ts";
+import { serviceOfRow } from "./unlisted-row.ts";
+import { verdictOn } from "./verdict.ts";
 
 const WEB: DiscoveredService = { id: "web", app: "web", host: "", port: 80, tags: [], meta: {}, checks: [] };
 const STARTING = "starting: it has not passed its checks yet";

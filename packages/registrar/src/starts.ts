@@ -3,9 +3,9 @@
  * its current run, but for at most `STARTING_MS_MAX`. The difference is only shown to people: neither gets traffic.
  */
 import { type MachineStatus, writtenStatusOf } from "@patina/endpoints";
-import type { DiscoveredService } from "./listing.js";
-import type { StoredRows } from "./row-changes.js";
-import { countsAsFailing, type Verdict } from "./verdict.js";
+import type { DiscoveredService } from "./listing.ts";
+import type { StoredRows } from "./row-changes.ts";
+import { countsAsFailing, type Verdict } from "./verdict.ts";
 
 export const STARTING_MS_MAX = 60_000;
 

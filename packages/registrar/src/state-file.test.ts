@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { StateFile } from "./state-file.js";
+import { StateFile } from "./state-file.ts";
 
 test("reads the marker that a registrar of 00e4f0f2 wrote while it followed Consul", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-state-file-"));

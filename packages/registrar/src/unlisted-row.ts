@@ -5,8 +5,8 @@
  */
 import { readService } from "@patina/consul-protocol";
 import { hasFailingTag, metaOf } from "@patina/endpoints";
-import type { DiscoveredService, Listing } from "./listing.js";
-import type { StoredRows } from "./row-changes.js";
+import type { DiscoveredService, Listing } from "./listing.ts";
+import type { StoredRows } from "./row-changes.ts";
 
 /**
  * Tracks the rows from before the registrar's start whose services have not appeared in a listing since. A listing has

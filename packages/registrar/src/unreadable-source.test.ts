@@ -1,8 +1,8 @@
 /** The remedies for sources that cannot be read. */
 import { AppError } from "@patina/base";
 import { expect, test } from "vitest";
-import { DockerApi } from "./containers/docker-api.js";
-import { readSource, unreadableText } from "./unreadable-source.js";
+import { DockerApi } from "./containers/docker-api.ts";
+import { readSource, unreadableText } from "./unreadable-source.ts";
 
 test.each([
   ["/nonexistent/podman.sock", "`systemctl enable --now podman.socket`"],

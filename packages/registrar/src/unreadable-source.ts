@@ -3,7 +3,7 @@
  * appears in the registrar's log, in `patina status` and in the output of `patina join`.
  */
 import { AppError, messageOf } from "@patina/base";
-import type { Listing, Source, SourceName } from "./listing.js";
+import type { Listing, Source, SourceName } from "./listing.ts";
 
 /** Its message begins with "cannot read", and has no final full stop. */
 export class UnreadableSource extends Error {}

@@ -1,8 +1,8 @@
 /** The state of a row, and what the agent is told about it. */
 import { expect, test } from "vitest";
-import { leaseReportOf } from "./lease.js";
-import { serviceOfRow } from "./unlisted-row.js";
-import { type Evidence, countsAsFailing, type SeenCheck, type Verdict, verdictOn } from "./verdict.js";
+import { leaseReportOf } from "./lease.ts";
+import { serviceOfRow } from "./unlisted-row.ts";
+import { type Evidence, countsAsFailing, type SeenCheck, type Verdict, verdictOn } from "./verdict.ts";
 
 const check = (status: SeenCheck["status"], isAwaited = false): SeenCheck => ({
   name: "c",

@@ -4,8 +4,8 @@
  * also gives the reason, and decides whether the stop counts as a failure.
  */
 import { isFailing as isFailureCause } from "@patina/endpoints";
-import type { Result } from "./checks/tally.js";
-import type { DiscoveredService, Reason } from "./listing.js";
+import type { Result } from "./checks/tally.ts";
+import type { DiscoveredService, Reason } from "./listing.ts";
 
 export interface SeenCheck extends Result {
   readonly name: string;

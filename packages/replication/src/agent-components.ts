@@ -3,20 +3,20 @@
  * another member, and the replica is the local copy of the cluster's data.
  */
 import type { NodeId } from "@patina/base";
-import type { AgentOptions } from "./agent-options.js";
-import type { AgentConfig } from "./config.js";
-import { FreshnessMonitor } from "./freshness/freshness-monitor.js";
-import { Joining } from "./joining.js";
-import { PeerSelection } from "./peer-selection.js";
-import { Replica } from "./replica/replica.js";
-import { Delivery } from "./streams/delivery.js";
-import { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
-import { DuplicateSelfDetector } from "./streams/duplicate-self.js";
-import { PeerStreams } from "./streams/peer-streams.js";
-import { Reachability } from "./streams/reachability.js";
-import { RotatingSync } from "./streams/rotating-sync.js";
-import { SeedDialer } from "./streams/seed-dialer.js";
-import { SupersededState } from "./streams/superseded-state.js";
+import type { AgentOptions } from "./agent-options.ts";
+import type { AgentConfig } from "./config.ts";
+import { FreshnessMonitor } from "./freshness/freshness-monitor.ts";
+import { Joining } from "./joining.ts";
+import { PeerSelection } from "./peer-selection.ts";
+import { Replica } from "./replica/replica.ts";
+import { Delivery } from "./streams/delivery.ts";
+import { DuplicatePeerDetector } from "./streams/duplicate-peer.ts";
+import { DuplicateSelfDetector } from "./streams/duplicate-self.ts";
+import { PeerStreams } from "./streams/peer-streams.ts";
+import { Reachability } from "./streams/reachability.ts";
+import { RotatingSync } from "./streams/rotating-sync.ts";
+import { SeedDialer } from "./streams/seed-dialer.ts";
+import { SupersededState } from "./streams/superseded-state.ts";
 
 export interface AgentComponents {
   readonly node: NodeId;

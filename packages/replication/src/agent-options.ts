@@ -1,9 +1,9 @@
 /** What an `Agent`, the replication logic of one cluster member, needs in order to start. */
 import type { ClusterId, Rng } from "@patina/base";
-import type { AgentConfig } from "./config.js";
-import type { DatabasePort } from "./ports.js";
-import type { RememberedMember } from "./remembered.js";
-import type { Self } from "./streams/peer-streams.js";
+import type { AgentConfig } from "./config.ts";
+import type { DatabasePort } from "./ports.ts";
+import type { RememberedMember } from "./remembered.ts";
+import type { Self } from "./streams/peer-streams.ts";
 
 export interface AgentOptions {
   readonly cluster: ClusterId;

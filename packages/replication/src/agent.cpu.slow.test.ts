@@ -1,11 +1,11 @@
 /** Whole agents with a model store on a virtual network: convergence, limits, and failures. */
 import { AppError, Ranges, Rng, type Write } from "@patina/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Agent } from "./agent.js";
-import { defaultAgentConfig, testAgentConfig as config } from "./config.js";
-import { expectEqual } from "./testing/expect-equal.js";
-import { cluster, idOf, ModelDatabase } from "./testing/model-store.js";
-import { Net } from "./testing/net.js";
+import { Agent } from "./agent.ts";
+import { defaultAgentConfig, testAgentConfig as config } from "./config.ts";
+import { expectEqual } from "./testing/expect-equal.ts";
+import { cluster, idOf, ModelDatabase } from "./testing/model-store.ts";
+import { Net } from "./testing/net.ts";
 
 let net: Net;
 beforeEach(() => {

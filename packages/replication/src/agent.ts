@@ -15,21 +15,21 @@
 import { isUpFor, type NodeId, type Now, unreachable } from "@patina/base";
 import type { ProcessStart } from "@patina/gossip";
 import type { Member } from "@patina/membership";
-import { type AgentComponents, createComponents } from "./agent-components.js";
-import type { AgentOptions } from "./agent-options.js";
-import type { AgentConfig } from "./config.js";
-import { runEvictionRound } from "./eviction-round.js";
-import { FrameRouter, refusalEvent } from "./frame-router.js";
-import type { Lapses } from "./freshness/lapses.js";
-import type { Freshness } from "./freshness/verdict.js";
-import type { Joining } from "./joining.js";
-import type { PeerSelection } from "./peer-selection.js";
-import type { AgentTimer, Effect, Input, MemberInput } from "./protocol.js";
-import type { RememberedMember } from "./remembered.js";
-import type { Replica } from "./replica/replica.js";
-import type { ReplicaEffect } from "./replica/replica-effect.js";
-import { routeReplicaEffects } from "./replica-routing.js";
-import { StreamUpkeep } from "./stream-upkeep.js";
+import { type AgentComponents, createComponents } from "./agent-components.ts";
+import type { AgentOptions } from "./agent-options.ts";
+import type { AgentConfig } from "./config.ts";
+import { runEvictionRound } from "./eviction-round.ts";
+import { FrameRouter, refusalEvent } from "./frame-router.ts";
+import type { Lapses } from "./freshness/lapses.ts";
+import type { Freshness } from "./freshness/verdict.ts";
+import type { Joining } from "./joining.ts";
+import type { PeerSelection } from "./peer-selection.ts";
+import type { AgentTimer, Effect, Input, MemberInput } from "./protocol.ts";
+import type { RememberedMember } from "./remembered.ts";
+import type { Replica } from "./replica/replica.ts";
+import type { ReplicaEffect } from "./replica/replica-effect.ts";
+import { routeReplicaEffects } from "./replica-routing.ts";
+import { StreamUpkeep } from "./stream-upkeep.ts";
 
 export class Agent {
   readonly #components: AgentComponents;

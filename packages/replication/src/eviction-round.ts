@@ -7,10 +7,10 @@
  *   connection may also be this agent's own fault, so its peers must confirm that they have no connection either.
  */
 import { coordinatorAmong, type NodeId, type Now } from "@patina/base";
-import type { AgentComponents } from "./agent-components.js";
-import type { Effect } from "./protocol.js";
-import type { MembersSeen } from "./replica/eviction.js";
-import type { ReplicaEffect } from "./replica/replica-effect.js";
+import type { AgentComponents } from "./agent-components.ts";
+import type { Effect } from "./protocol.ts";
+import type { MembersSeen } from "./replica/eviction.ts";
+import type { ReplicaEffect } from "./replica/replica-effect.ts";
 
 /** Returns `questions`, which ask a peer which members it can reach, and the effects of updating the member table. */
 export function runEvictionRound(

@@ -7,18 +7,18 @@
  */
 import { MalformedError, type NodeId, type Now } from "@patina/base";
 import { decodeFrame, type Frame } from "@patina/gossip";
-import type { AgentConfig } from "./config.js";
-import type { FreshnessMonitor } from "./freshness/freshness-monitor.js";
-import type { Joining } from "./joining.js";
-import type { PeerSelection } from "./peer-selection.js";
-import type { Effect, StreamFault, StreamId } from "./protocol.js";
-import type { Replica } from "./replica/replica.js";
-import type { ReplicaEffect } from "./replica/replica-effect.js";
-import type { DuplicatePeerDetector } from "./streams/duplicate-peer.js";
-import type { DuplicateSelfDetector } from "./streams/duplicate-self.js";
-import type { PeerStreams } from "./streams/peer-streams.js";
-import type { Reachability } from "./streams/reachability.js";
-import type { SupersededState } from "./streams/superseded-state.js";
+import type { AgentConfig } from "./config.ts";
+import type { FreshnessMonitor } from "./freshness/freshness-monitor.ts";
+import type { Joining } from "./joining.ts";
+import type { PeerSelection } from "./peer-selection.ts";
+import type { Effect, StreamFault, StreamId } from "./protocol.ts";
+import type { Replica } from "./replica/replica.ts";
+import type { ReplicaEffect } from "./replica/replica-effect.ts";
+import type { DuplicatePeerDetector } from "./streams/duplicate-peer.ts";
+import type { DuplicateSelfDetector } from "./streams/duplicate-self.ts";
+import type { PeerStreams } from "./streams/peer-streams.ts";
+import type { Reachability } from "./streams/reachability.ts";
+import type { SupersededState } from "./streams/superseded-state.ts";
 
 type FrameAfterHello = Exclude<ReturnType<typeof decodeFrame>, { kind: "hello" }>;
 

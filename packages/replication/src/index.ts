@@ -4,10 +4,10 @@
  * in simulations. It must not have a clock, randomness or I/O of its own, and reaches the database only through
  * `DatabasePort`.
  */
-export { Agent } from "./agent.js";
-export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.js";
-export type { DatabasePort } from "./ports.js";
-export { isRemembered, memberOf, type RememberedMember } from "./remembered.js";
-export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, TicketedWrite } from "./protocol.js";
-export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.js";
-export { FRESH, type Freshness } from "./freshness/verdict.js";
+export { Agent } from "./agent.ts";
+export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.ts";
+export type { DatabasePort } from "./ports.ts";
+export { isRemembered, memberOf, type RememberedMember } from "./remembered.ts";
+export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, TicketedWrite } from "./protocol.ts";
+export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.ts";
+export { FRESH, type Freshness } from "./freshness/verdict.ts";

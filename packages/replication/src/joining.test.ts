@@ -1,8 +1,8 @@
 /** When an empty agent may speak for its cluster. */
 import { Ranges } from "@patina/base";
 import { expect, test } from "vitest";
-import { Joining } from "./joining.js";
-import { idOf, ModelDatabase, originOf } from "./testing/model-store.js";
+import { Joining } from "./joining.ts";
+import { idOf, ModelDatabase, originOf } from "./testing/model-store.ts";
 
 test("a newcomer that has caught up only with another newcomer goes on waiting", () => {
   const database = new ModelDatabase(1);

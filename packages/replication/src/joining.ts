@@ -8,7 +8,7 @@
  *   if a peer has the founder's earlier writes (`onHoldings`), or if `clusterMayExist` is set.
  */
 import { type Holdings, type NodeId, originNode } from "@patina/base";
-import type { DatabasePort } from "./ports.js";
+import type { DatabasePort } from "./ports.ts";
 
 export type JoinState = Pick<Joining, "isWaiting">;
 export const JOINED: JoinState = { isWaiting: false };

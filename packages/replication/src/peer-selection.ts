@@ -11,11 +11,11 @@
  */
 import { isUpFor, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { AgentConfig } from "./config.js";
-import type { DatabasePort } from "./ports.js";
-import type { Effect } from "./protocol.js";
-import type { Delivery } from "./streams/delivery.js";
-import type { PeerStreams } from "./streams/peer-streams.js";
+import type { AgentConfig } from "./config.ts";
+import type { DatabasePort } from "./ports.ts";
+import type { Effect } from "./protocol.ts";
+import type { Delivery } from "./streams/delivery.ts";
+import type { PeerStreams } from "./streams/peer-streams.ts";
 
 export class PeerSelection {
   readonly #node: NodeId;

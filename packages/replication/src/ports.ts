@@ -6,9 +6,9 @@
  * origin, as in `{ A: 9, B: 4 }`. An `Hlc` is a timestamp. packages/gossip/PROTOCOL.md describes the protocol.
  */
 import type { Change, ChangedRow, PurgeRecord, Heads, Hlc, NodeId, OriginId, Ranges, RowWrite } from "@patina/base";
-import type { IdentityPort } from "./identity-port.js";
-import type { SnapshotPort } from "./snapshot-port.js";
-import type { VersionsPort } from "./versions-port.js";
+import type { IdentityPort } from "./identity-port.ts";
+import type { SnapshotPort } from "./snapshot-port.ts";
+import type { VersionsPort } from "./versions-port.ts";
 
 /** The database. Every method is synchronous, so that nothing can interrupt it, and commits before it returns. */
 export interface DatabasePort extends IdentityPort, VersionsPort, SnapshotPort {

@@ -17,7 +17,7 @@ import type {
   WriteOutcome,
 } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
-import type { Freshness } from "./freshness/verdict.js";
+import type { Freshness } from "./freshness/verdict.ts";
 
 /** A stream's id. The agent chooses the ids of outgoing streams, and the driver those of incoming streams. */
 export type StreamId = string;

@@ -2,9 +2,9 @@
  * Converts the effects of the replica (an agent's local copy of the data) into effects that the agent's host can carry
  * out. The replica addresses its messages (frames) to members, and `delivery` finds the connections for them.
  */
-import type { AgentComponents } from "./agent-components.js";
-import type { AgentTimer, Effect } from "./protocol.js";
-import type { ReplicaEffect } from "./replica/replica-effect.js";
+import type { AgentComponents } from "./agent-components.ts";
+import type { AgentTimer, Effect } from "./protocol.ts";
+import type { ReplicaEffect } from "./replica/replica-effect.ts";
 
 /**
  * The timers that look for lost changes. An overloaded host slows them down, because a missing change is then far more

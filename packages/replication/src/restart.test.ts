@@ -1,9 +1,9 @@
 /** When a restarted member counts as caught up. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { defaultAgentConfig } from "./config.js";
-import { idOf, ModelDatabase } from "./testing/model-store.js";
-import { type Host, Net } from "./testing/net.js";
+import { defaultAgentConfig } from "./config.ts";
+import { idOf, ModelDatabase } from "./testing/model-store.ts";
+import { type Host, Net } from "./testing/net.ts";
 
 const { aloneAfterMs } = defaultAgentConfig;
 let net: Net;

@@ -12,10 +12,10 @@ import {
   type MembershipOptions,
   type MembershipTimer,
 } from "@patina/membership";
-import { Agent } from "./agent.js";
-import type { AgentConfig } from "./config.js";
-import type { DatabasePort } from "./ports.js";
-import type { AgentTimer, Effect, Input, MemberInput } from "./protocol.js";
+import { Agent } from "./agent.ts";
+import type { AgentConfig } from "./config.ts";
+import type { DatabasePort } from "./ports.ts";
+import type { AgentTimer, Effect, Input, MemberInput } from "./protocol.ts";
 
 export interface SingleThreadOptions extends Omit<MembershipOptions, "config"> {
   readonly database: DatabasePort;

@@ -5,9 +5,9 @@
  */
 import type { NodeId, Now } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
-import type { AgentComponents } from "./agent-components.js";
-import { isSameProcess, isUp } from "./peer-selection.js";
-import type { Effect, StreamId } from "./protocol.js";
+import type { AgentComponents } from "./agent-components.ts";
+import { isSameProcess, isUp } from "./peer-selection.ts";
+import type { Effect, StreamId } from "./protocol.ts";
 
 export class StreamUpkeep {
   readonly #components: AgentComponents;

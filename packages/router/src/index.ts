@@ -3,7 +3,7 @@
  * resolves an app by asking the regions that the index names. It must not do I/O: `global/` supplies its database,
  * sockets and routes.
  */
-export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";
+export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.ts";
 export {
   heartbeatWrite,
   INDEX_TABLES,
@@ -11,7 +11,7 @@ export {
   placementWrites,
   type PublishedRow,
   type RegionHeartbeat,
-} from "./admission/index-writes.js";
+} from "./admission/index-writes.ts";
 export type {
   PageEnd,
   PlacementsPage,
@@ -19,10 +19,10 @@ export type {
   StoredPlacement,
   StoredRegion,
   ApplyJournal,
-} from "./memory-index/options.js";
-export { MemoryIndex } from "./memory-index/memory-index.js";
-export { suspectsIn } from "./memory-index/row-state.js";
-export { Quarantine, type QuarantinedRow } from "./memory-index/quarantine.js";
-export { RegionLinks, type RouterMap } from "./lookups/region-links.js";
-export type { Resolved } from "./lookups/resolver.js";
-export { type Router, startRouter } from "./lookups/router.js";
+} from "./memory-index/options.ts";
+export { MemoryIndex } from "./memory-index/memory-index.ts";
+export { suspectsIn } from "./memory-index/row-state.ts";
+export { Quarantine, type QuarantinedRow } from "./memory-index/quarantine.ts";
+export { RegionLinks, type RouterMap } from "./lookups/region-links.ts";
+export type { Resolved } from "./lookups/resolver.ts";
+export { type Router, startRouter } from "./lookups/router.ts";

@@ -14,7 +14,7 @@ export {
   openAuthority,
   openAuthorityFile,
   type Validity,
-} from "./certificates/authority.js";
+} from "./certificates/authority.ts";
 export {
   authoritiesIn,
   type Credentials,
@@ -23,8 +23,8 @@ export {
   fingerprintsOf,
   parseCredentials,
   validityProblem,
-} from "./certificates/credentials.js";
-export { dialRefusalOf, MemberTls, type Peer, refusalOf } from "./certificates/member-tls.js";
+} from "./certificates/credentials.ts";
+export { dialRefusalOf, MemberTls, type Peer, refusalOf } from "./certificates/member-tls.ts";
 export {
   authorityClusterOf,
   clientNameOf,
@@ -37,31 +37,31 @@ export {
   memberUri,
   type Role,
   sharedNameOf,
-} from "./certificates/member-name.js";
-export { parseCertificate } from "./certificates/parse-certificate.js";
-export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
-export { Sealer, type SealerOptions } from "./datagrams/sealer.js";
+} from "./certificates/member-name.ts";
+export { parseCertificate } from "./certificates/parse-certificate.ts";
+export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.ts";
+export { Sealer, type SealerOptions } from "./datagrams/sealer.ts";
 export {
   type EnrolmentRequest,
   nodeOfKey,
   readEnrolmentRequest,
   signEnrolmentRequest,
-} from "./enrolment/enrolment-request.js";
-export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
+} from "./enrolment/enrolment-request.ts";
+export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.ts";
 export {
   idInJoinToken,
   type JoinToken,
   readJoinToken,
   assertJoinTokenNotExpired,
   signJoinToken,
-} from "./enrolment/join-token.js";
+} from "./enrolment/join-token.ts";
 export {
   readSecret,
   readSecurity,
   securityFingerprint,
   type Security,
   type SecurityPaths,
-} from "./files/security-files.js";
+} from "./files/security-files.ts";
 export {
   installKey,
   isEarlierRing,
@@ -70,12 +70,12 @@ export {
   newKeyring,
   removeOldKeys,
   useNewestKey,
-} from "./keyring/keyring.js";
-export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
-export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
-export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./certificates/credential-ids.js";
-export { extensionOf, type Grant, verifyGrant, takeoverOf, signGrant } from "./requests/grant.js";
-export { type AuthoritiesOf, judgeCertificate, ParsedCertificate } from "./certificates/judge.js";
+} from "./keyring/keyring.ts";
+export { formatKeyring, parseKeyring } from "./keyring/keyring-text.ts";
+export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.ts";
+export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./certificates/credential-ids.ts";
+export { extensionOf, type Grant, verifyGrant, takeoverOf, signGrant } from "./requests/grant.ts";
+export { type AuthoritiesOf, judgeCertificate, ParsedCertificate } from "./certificates/judge.ts";
 export {
   isIdentity,
   type Addressee,
@@ -83,6 +83,6 @@ export {
   readIdentity,
   type SignedIdentity,
   signIdentity,
-} from "./requests/identity.js";
-export { ageProblemOf, leafOf, type SignedRequest, signRequest, verifyRequest } from "./requests/signed-request.js";
-export { SigningClock } from "./requests/signing-clock.js";
+} from "./requests/identity.ts";
+export { ageProblemOf, leafOf, type SignedRequest, signRequest, verifyRequest } from "./requests/signed-request.ts";
+export { SigningClock } from "./requests/signing-clock.ts";

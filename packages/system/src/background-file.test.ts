@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { BackgroundFile } from "./background-file.js";
+import { BackgroundFile } from "./background-file.ts";
 
 function start() {
   const dir = mkdtempSync(join(tmpdir(), "background-"));

@@ -1,6 +1,6 @@
 /** The order of closing, and its errors. */
 import { expect, test } from "vitest";
-import { CleanupStack } from "./cleanup-stack.js";
+import { CleanupStack } from "./cleanup-stack.ts";
 
 function threeParts(): { closing: CleanupStack; closed: string[] } {
   const [closing, closed] = [new CleanupStack(), [] as string[]];

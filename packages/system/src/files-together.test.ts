@@ -18,7 +18,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { writeTogether } from "./files-together.js";
+import { writeTogether } from "./files-together.ts";
 
 const NAMES = ["member.crt", "member.key"];
 let scratch: string;

@@ -14,8 +14,8 @@
  */
 import { chmodSync, existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
-import { makeDirectoryDurably, moveDurably, removeDurably, syncToDisk } from "./durable-write.js";
-import { linkTextOf, writeInPlaceOf, writePublic, writeSecret } from "./secret-files.js";
+import { makeDirectoryDurably, moveDurably, removeDurably, syncToDisk } from "./durable-write.ts";
+import { linkTextOf, writeInPlaceOf, writePublic, writeSecret } from "./secret-files.ts";
 
 export interface NamedFile {
   readonly name: string;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { forFirstRequest } from "./first-request.js";
+import { forFirstRequest } from "./first-request.ts";
 
 test("a request takes over a new connection on which the server has already written", async () => {
   const server = createServer();

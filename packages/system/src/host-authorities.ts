@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
-import { hostSettings } from "./host-settings.js";
+import { hostSettings } from "./host-settings.ts";
 
 /** The CA bundles of Debian, Red Hat, SUSE and Alpine. */
 const BUNDLES = [

@@ -4,7 +4,7 @@
  * goes there.
  */
 import { fstatSync } from "node:fs";
-import { hostSettings } from "./host-settings.js";
+import { hostSettings } from "./host-settings.ts";
 
 /** The priorities of syslog. The journal removes such a prefix from the line. */
 const PREFIXES = { critical: "<2>", error: "<3>", warning: "<4>", info: "<6>", debug: "<7>" } as const;

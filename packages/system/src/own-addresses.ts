@@ -8,7 +8,7 @@ import { once } from "node:events";
 import { isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { tryParseAddress, isLoopback } from "./address.js";
+import { tryParseAddress, isLoopback } from "./address.ts";
 
 /**
  * Only the first addresses are used. A host with containers has dozens of bridges, listed after its real interfaces.

@@ -1,10 +1,10 @@
 /** The parsers of addresses and text files survive any input. */
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseAddress } from "./address.js";
-import { parseJsonText } from "./text/json-file.js";
-import { decodePem } from "./text/pem.js";
-import { decodeText } from "./text/text-file.js";
+import { parseAddress } from "./address.ts";
+import { parseJsonText } from "./text/json-file.ts";
+import { decodePem } from "./text/pem.ts";
+import { decodeText } from "./text/text-file.ts";
 
 const PARSERS: readonly Parser[] = [
   { name: "addresses", samples: ["127.0.0.1:80", "[::1]:7100", "a.example:1"], parse: parseAddress },

@@ -5,7 +5,7 @@
 import { lookup } from "node:dns/promises";
 import { connect } from "node:net";
 import { messageOf } from "@patina/base";
-import { parseAddress } from "./address.js";
+import { parseAddress } from "./address.ts";
 
 const CONNECT_WITHIN_MS = 3000;
 

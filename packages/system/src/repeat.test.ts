@@ -1,7 +1,7 @@
 /** Regular work shares one timer. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { everySeconds, everySecondsWithoutOverlap, Repeater } from "./repeat.js";
+import { everySeconds, everySecondsWithoutOverlap, Repeater } from "./repeat.ts";
 
 function byHand(): { repeater: Repeater; clocks: Set<() => void>; pass: (seconds: number) => void } {
   const clocks = new Set<() => void>();

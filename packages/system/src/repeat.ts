@@ -2,7 +2,7 @@
  * Runs all periodic jobs of a thread from one shared timer, which fires once a second. Waking an idle process costs
  * more than most of these jobs, so separate timers would waste CPU time.
  */
-import { monotonicMs } from "./clock.js";
+import { monotonicMs } from "./clock.ts";
 
 export type Stop = () => void;
 

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { skipBecause } from "@patina/base/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { writePublic, writeSecret } from "./secret-files.js";
+import { writePublic, writeSecret } from "./secret-files.ts";
 
 let dir: string;
 let path: string;

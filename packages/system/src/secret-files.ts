@@ -6,7 +6,7 @@
 import { chmodSync, existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { printable } from "@patina/base";
-import { makeDirectoryDurably, writeDurably } from "./durable-write.js";
+import { makeDirectoryDurably, writeDurably } from "./durable-write.ts";
 
 const SECRET_MODE = 0o600;
 const PUBLIC_MODE = 0o644;

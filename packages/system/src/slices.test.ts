@@ -1,6 +1,6 @@
 /** Work in slices, by a clock that only the steps move. */
 import { expect, test } from "vitest";
-import { inSlices, Slices } from "./slices.js";
+import { inSlices, Slices } from "./slices.ts";
 
 /** Returns how many steps ran in each turn of the event loop. */
 async function stepsByTurn(stepMs: number, steps: number): Promise<number[]> {

@@ -7,7 +7,7 @@
  * second, and would drop the rest.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { monotonicMs } from "./clock.js";
+import { monotonicMs } from "./clock.ts";
 
 /** A slice ends after the step that takes it past this duration. */
 export const SLICE_MS = 1;

@@ -3,9 +3,9 @@
  * and events, so that the pure state machines never have to count or log. It must not influence any decision, or rename
  * a metric that has been released.
  */
-export { createLogger, logEvent, type Logger } from "./log.js";
-export { type CheckpointStats } from "./checkpoint-metrics.js";
-export { AgentMetrics } from "./metrics.js";
-export { type SecurityStatus } from "./security-gauges.js";
-export { RouterMetrics, addMachineGauges, addViewMetrics } from "./router-metrics.js";
-export { logLimits } from "./log-output.js";
+export { createLogger, logEvent, type Logger } from "./log.ts";
+export { type CheckpointStats } from "./checkpoint-metrics.ts";
+export { AgentMetrics } from "./metrics.ts";
+export { type SecurityStatus } from "./security-gauges.ts";
+export { RouterMetrics, addMachineGauges, addViewMetrics } from "./router-metrics.ts";
+export { logLimits } from "./log-output.ts";

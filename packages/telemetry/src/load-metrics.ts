@@ -4,7 +4,7 @@
  */
 import { stat, statfs } from "node:fs/promises";
 import { Gauge, Histogram, type Registry } from "prom-client";
-import { LoopDelay } from "./loop-delay.js";
+import { LoopDelay } from "./loop-delay.ts";
 
 /** In seconds. They range from a response served from memory to a request that times out. */
 export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10];

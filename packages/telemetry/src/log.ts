@@ -5,7 +5,7 @@
 import type { AgentEvent } from "@patina/replication";
 import { valueToJson } from "@patina/base";
 import { type Logger, pino } from "pino";
-import { writeLogLine } from "./log-output.js";
+import { writeLogLine } from "./log-output.ts";
 
 export type { Logger } from "pino";
 

@@ -5,11 +5,11 @@
  */
 import type { AgentEvent, Effect, Input } from "@patina/replication";
 import { Counter, Gauge, Registry } from "prom-client";
-import { addCheckpointMetrics, type CheckpointStats } from "./checkpoint-metrics.js";
-import { addProcessGauges, addDiskGauges, addRequestMetrics } from "./load-metrics.js";
-import { addReplicaGauges, type ReplicaSources } from "./replica-gauges.js";
-import { addSecurityGauges, type SecurityStatus } from "./security-gauges.js";
-import { Tally } from "./tally.js";
+import { addCheckpointMetrics, type CheckpointStats } from "./checkpoint-metrics.ts";
+import { addProcessGauges, addDiskGauges, addRequestMetrics } from "./load-metrics.ts";
+import { addReplicaGauges, type ReplicaSources } from "./replica-gauges.ts";
+import { addSecurityGauges, type SecurityStatus } from "./security-gauges.ts";
+import { Tally } from "./tally.ts";
 
 export interface MetricsSources extends ReplicaSources {
   readonly cluster: { readonly name: string; readonly generation: number };

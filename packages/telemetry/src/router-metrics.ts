@@ -3,8 +3,8 @@
  * and its map of apps. The functions at the end cover any agent's subscriptions, and the health of a region's machines.
  */
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
-import { LATENCY_BUCKETS } from "./load-metrics.js";
-import { Tally } from "./tally.js";
+import { LATENCY_BUCKETS } from "./load-metrics.ts";
+import { Tally } from "./tally.ts";
 
 export interface RouterSources {
   readonly apps: () => number;

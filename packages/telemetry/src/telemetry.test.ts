@@ -4,9 +4,9 @@ import { AppError, type Change, CURRENT_REPLICA, Ranges, replicaStateOf } from "
 import type { AgentEvent, Effect } from "@patina/replication";
 import { Registry } from "prom-client";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type Logger, logEvent } from "./log.js";
-import { AgentMetrics } from "./metrics.js";
-import { RouterMetrics } from "./router-metrics.js";
+import { type Logger, logEvent } from "./log.ts";
+import { AgentMetrics } from "./metrics.ts";
+import { RouterMetrics } from "./router-metrics.ts";
 
 const member = {
   nodeId: "0a".repeat(16),

@@ -9,10 +9,10 @@ import { isDeepStrictEqual } from "node:util";
 import type { DirectAnswer } from "@patina/api";
 import { type CallerList, callerList, regionsInScope, type TooOld, type Viewpoint } from "@patina/placement";
 import type { AppSnapshot, View } from "@patina/view";
-import { type EncodedList, encodeList, matchesEtag } from "./encoded-list.js";
-import { type AgeScope, ageScopeOf } from "./list-age.js";
-import type { ListQuery } from "./list-question.js";
-import { PLACEMENT_STATUS } from "./resolve-options.js";
+import { type EncodedList, encodeList, matchesEtag } from "./encoded-list.ts";
+import { type AgeScope, ageScopeOf } from "./list-age.ts";
+import type { ListQuery } from "./list-question.ts";
+import { PLACEMENT_STATUS } from "./resolve-options.ts";
 
 export interface ListContext extends Omit<Viewpoint, "places"> {
   /** A value that differs between agents, so that they do not all choose the same machines as the nearest. */

@@ -4,8 +4,8 @@ import { API } from "@patina/contract";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { addEndpointsRoute } from "./endpoints-route.js";
-import { type ServedRegion, serveRegion } from "./testing/served-region.js";
+import { addEndpointsRoute } from "./endpoints-route.ts";
+import { type ServedRegion, serveRegion } from "./testing/served-region.ts";
 
 let region: ServedRegion;
 let server: Port;

@@ -17,11 +17,11 @@ import {
   type ListContext,
   type PreparedResponse,
   prepareResponse,
-} from "./endpoints-response.js";
-import { type ListQuery, parseListQuery } from "./list-question.js";
-import { PLACEMENT_STATUS } from "./resolve-options.js";
-import { snapshotWhenLoaded } from "./settled.js";
-import { addSharesRoute } from "./shares-route.js";
+} from "./endpoints-response.ts";
+import { type ListQuery, parseListQuery } from "./list-question.ts";
+import { PLACEMENT_STATUS } from "./resolve-options.ts";
+import { snapshotWhenLoaded } from "./settled.ts";
+import { addSharesRoute } from "./shares-route.ts";
 
 export interface EndpointsOptions extends ListContext {
   readonly onAnswered?: (result: CallerList["result"]) => void;

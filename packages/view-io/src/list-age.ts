@@ -4,7 +4,7 @@
  * not make the rest of the list look a minute old.
  */
 import type { CallerList, TooOld } from "@patina/placement";
-import type { ListQuery } from "./list-question.js";
+import type { ListQuery } from "./list-question.ts";
 
 export interface AgeScope {
   /** The regions that count towards the age, or undefined for all. */

@@ -4,7 +4,7 @@
  */
 import { AppError } from "@patina/base";
 import type { EndpointSelection } from "@patina/placement";
-import { parseResolveOptions } from "./resolve-options.js";
+import { parseResolveOptions } from "./resolve-options.ts";
 
 export interface ListQuery extends Pick<EndpointSelection, "near"> {
   readonly regions: readonly string[] | undefined;

@@ -8,8 +8,8 @@ import { SHARE_TEXTS, WEIGHTS } from "@patina/endpoints";
 import { callerList, machineShares, type Viewpoint } from "@patina/placement";
 import type { View } from "@patina/view";
 import type { Hono } from "hono";
-import { parseListQuery } from "./list-question.js";
-import { snapshotWhenLoaded } from "./settled.js";
+import { parseListQuery } from "./list-question.ts";
+import { snapshotWhenLoaded } from "./settled.ts";
 
 const LISTED_MACHINES_MAX = 100;
 const NONE_TAGGED = "none of its healthy machines has this tag";

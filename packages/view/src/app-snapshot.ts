@@ -5,9 +5,9 @@
  */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
-import { findTooOld } from "./too-old.js";
-import type { Columns } from "./wire/parts.js";
-import { patchOf } from "./wire/patch.js";
+import { findTooOld } from "./too-old.ts";
+import type { Columns } from "./wire/parts.ts";
+import { patchOf } from "./wire/patch.ts";
 
 /** The data in a snapshot, as `ViewSource.compose` returns it. */
 export interface SnapshotData {

@@ -3,7 +3,7 @@
  * An app that changes again while it is queued is processed only once, so a slow subscriber gets its latest state
  * rather than every intermediate one. A round is one pass over the apps that were queued when it began.
  */
-import type { Cancel, Clock } from "./clock.js";
+import type { Cancel, Clock } from "./clock.ts";
 
 export interface BacklogOptions {
   readonly clock: Clock;

@@ -8,10 +8,10 @@
  * have, such as typing errors, have a separate limit, and are dropped first to make room for a new app.
  */
 import { AppError, appNameProblem } from "@patina/base";
-import type { Cancel, Clock } from "./clock.js";
-import type { ViewConfig } from "./config.js";
-import { Entry } from "./entry.js";
-import type { AppChangeKind, DetailLevel, AppSnapshot, ViewSource } from "./app-snapshot.js";
+import type { Cancel, Clock } from "./clock.ts";
+import type { ViewConfig } from "./config.ts";
+import { Entry } from "./entry.ts";
+import type { AppChangeKind, DetailLevel, AppSnapshot, ViewSource } from "./app-snapshot.ts";
 
 export interface ViewOptions {
   readonly clock: Clock;

@@ -15,9 +15,9 @@ import {
   type DetailLevel,
   AppSnapshot,
   type ViewSource,
-} from "./app-snapshot.js";
-import { type Pin, pinIfLarge } from "./snapshot-pin.js";
-import { machineCount } from "./wire/parts.js";
+} from "./app-snapshot.ts";
+import { type Pin, pinIfLarge } from "./snapshot-pin.ts";
+import { machineCount } from "./wire/parts.ts";
 
 /** Smaller apps are never renewed, because comparing their snapshots takes longer than formatting a new response. */
 const RENEWED_MACHINES_MIN = 32;

@@ -4,14 +4,14 @@
  * into the snapshots that every interface formats, and tracks their age. The package must not do I/O: `view-io`
  * supplies its sockets and its clock.
  */
-export { Backlog } from "./backlog.js";
-export { Catalog, defaultCatalogLimits } from "./catalog/catalog.js";
-export type { Cancel, Clock } from "./clock.js";
-export { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "./config.js";
-export { Feed } from "./feed/feed.js";
-export type { FeedReader } from "./feed/feed-reader.js";
-export { replicaStatus } from "./feed/replica-status.js";
-export { Link } from "./link/link.js";
+export { Backlog } from "./backlog.ts";
+export { Catalog, defaultCatalogLimits } from "./catalog/catalog.ts";
+export type { Cancel, Clock } from "./clock.ts";
+export { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "./config.ts";
+export { Feed } from "./feed/feed.ts";
+export type { FeedReader } from "./feed/feed-reader.ts";
+export { replicaStatus } from "./feed/replica-status.ts";
+export { Link } from "./link/link.ts";
 export type {
   AgentStatus,
   AnyPart,
@@ -26,36 +26,36 @@ export type {
   PartPatch,
   RegionPart,
   WireReply,
-} from "./wire/messages.js";
-export { type Columns, columnsOf, hasColumns } from "./wire/parts.js";
-export { applyPatch, patchOf } from "./wire/patch.js";
-export { connectLocally } from "./link/local-channel.js";
-export { regionAgeFunction, withAddedAge } from "./sources/ages.js";
+} from "./wire/messages.ts";
+export { type Columns, columnsOf, hasColumns } from "./wire/parts.ts";
+export { applyPatch, patchOf } from "./wire/patch.ts";
+export { connectLocally } from "./link/local-channel.ts";
+export { regionAgeFunction, withAddedAge } from "./sources/ages.ts";
 export {
   flagIncompleteRows,
   machinesIn,
   type RegionLink,
   rowsAwaitedUntilMs,
   sizeOfRegionPart,
-} from "./sources/region-state.js";
-export type { RegionPeers } from "./worker/borrowing-link.js";
-export type { OwnRegion } from "./worker/own-region.js";
-export { ALL_OTHERS } from "./worker/other-regions.js";
-export { toPlacedRegion } from "./worker/own-state.js";
-export { WorkerSource } from "./worker/worker-source.js";
+} from "./sources/region-state.ts";
+export type { RegionPeers } from "./worker/borrowing-link.ts";
+export type { OwnRegion } from "./worker/own-region.ts";
+export { ALL_OTHERS } from "./worker/other-regions.ts";
+export { toPlacedRegion } from "./worker/own-state.ts";
+export { WorkerSource } from "./worker/worker-source.ts";
 export {
   type AppChangeKind,
   AppSnapshot,
   type DetailLevel,
   type SnapshotData,
   type ViewSource,
-} from "./app-snapshot.js";
-export { View } from "./view.js";
-export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
-export { ThrottledApps } from "./watch/throttled-apps.js";
-export type { MirrorEntry } from "./link/mirror.js";
-export type { AskResult } from "./link/rounds.js";
-export type { AppFormat, FeedSource } from "./feed/source.js";
-export { snapshotAgeFunction } from "./sources/snapshot-age.js";
-export { withLocalCorrections } from "./worker/amend.js";
-export { borrowedAgeMs } from "./worker/borrowed-region.js";
+} from "./app-snapshot.ts";
+export { View } from "./view.ts";
+export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.ts";
+export { ThrottledApps } from "./watch/throttled-apps.ts";
+export type { MirrorEntry } from "./link/mirror.ts";
+export type { AskResult } from "./link/rounds.ts";
+export type { AppFormat, FeedSource } from "./feed/source.ts";
+export { snapshotAgeFunction } from "./sources/snapshot-age.ts";
+export { withLocalCorrections } from "./worker/amend.ts";
+export { borrowedAgeMs } from "./worker/borrowed-region.ts";

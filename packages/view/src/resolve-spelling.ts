@@ -3,7 +3,7 @@
  * For `Web`, it prefers the app `Web`, then `web`, and then any other spelling, such as `WEB`.
  */
 import { appNamed as chooseSpelling } from "@patina/placement";
-import type { AppSnapshot, DetailLevel } from "./app-snapshot.js";
+import type { AppSnapshot, DetailLevel } from "./app-snapshot.ts";
 
 interface AppCache {
   /** Returns what is known of the app now, without waiting. `need` says how much detail is wanted. */

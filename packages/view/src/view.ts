@@ -12,11 +12,11 @@
 import { AppError, appNameProblem, asAppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location } from "@patina/placement";
-import { Entries, type ViewOptions } from "./entries.js";
-import type { DetailLevel, AppSnapshot } from "./app-snapshot.js";
-import { resolveSpelling } from "./resolve-spelling.js";
-import { waitWhilePending } from "./wait-while-pending.js";
-import { columnsOf, hasColumns } from "./wire/parts.js";
+import { Entries, type ViewOptions } from "./entries.ts";
+import type { DetailLevel, AppSnapshot } from "./app-snapshot.ts";
+import { resolveSpelling } from "./resolve-spelling.ts";
+import { waitWhilePending } from "./wait-while-pending.ts";
+import { columnsOf, hasColumns } from "./wire/parts.ts";
 
 export class View {
   readonly #options: ViewOptions;

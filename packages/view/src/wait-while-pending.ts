@@ -2,8 +2,8 @@
  * Holds a request while the cached snapshot of its app is pending, which means that a region has yet to send the app.
  * The app is read again after each change, and when the snapshot expires, which is when the cache gives up on a region.
  */
-import type { AppSnapshot } from "./app-snapshot.js";
-import type { Cancel, Clock } from "./clock.js";
+import type { AppSnapshot } from "./app-snapshot.ts";
+import type { Cancel, Clock } from "./clock.ts";
 
 interface WaitingRequest {
   readonly clock: Clock;

@@ -4,7 +4,7 @@
  */
 import { hlcToMs, isUpFor } from "@patina/base";
 import { type AgentSeen, areAllRemoved, isInTransfer, removedNodes, replacedNodes } from "@patina/endpoints";
-import type { HostAgent } from "./host-agent.js";
+import type { HostAgent } from "./host-agent.ts";
 
 export type AgentFactsSource = Pick<
   HostAgent,

@@ -9,7 +9,7 @@
 import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type AppPlacement, type AppReader, type PlacementClass, placementOf } from "./app-reader.js";
+import { type AppPlacement, type AppReader, type PlacementClass, placementOf } from "./app-reader.ts";
 
 /**
  * Up to this many apps are read on the main thread. That takes a few milliseconds, which is less than waiting for a

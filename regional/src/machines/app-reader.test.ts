@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { AppReader, type PlacementClass } from "./app-reader.js";
+import { AppReader, type PlacementClass } from "./app-reader.ts";
 
 const SCHEMA = `
 -- @app app

@@ -11,7 +11,7 @@ import {
   sqlError,
   unpublishedTablesWarning,
 } from "@patina/database";
-import { hasMovedLately } from "../moves/notes.js";
+import { hasMovedLately } from "../moves/notes.ts";
 
 /** A name that SQLite may store as an integer, such as `42` but not `042`. Up to 18 digits always fit into 64 bits. */
 const INTEGER_NAME = /^(0|[1-9]\d{0,17})$/;

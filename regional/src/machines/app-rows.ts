@@ -18,7 +18,7 @@ import {
   NEEDED_VALUE_BYTES_MAX,
   STATE,
   withoutLongValues,
-} from "./instances.js";
+} from "./instances.ts";
 
 /** No single app may exceed these two limits. */
 const ROWS_MAX = 50_000;

@@ -6,10 +6,10 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import { Feed, type RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { openRegionStore, type RegionStore } from "../testing/region-store.js";
-import { AppReader } from "./app-reader.js";
-import { RegionAppStates } from "./region-app-states.js";
-import { AppStreams } from "./app-streams.js";
+import { openRegionStore, type RegionStore } from "../testing/region-store.ts";
+import { AppReader } from "./app-reader.ts";
+import { RegionAppStates } from "./region-app-states.ts";
+import { AppStreams } from "./app-streams.ts";
 
 let region: RegionStore;
 let hasSynced: boolean;

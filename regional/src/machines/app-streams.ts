@@ -9,7 +9,7 @@ import { AppError, FairShares, type ReplicaState } from "@patina/base";
 import { truncateMachines, type EndpointRules } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
 import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
-import { CatalogAge } from "./catalog-age.js";
+import { CatalogAge } from "./catalog-age.ts";
 
 /** The limits on open streams. */
 const WATCHES_MAX = 4096;

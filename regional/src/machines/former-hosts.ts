@@ -13,8 +13,8 @@ import {
   type OutOfService,
   previousHolder,
 } from "@patina/endpoints";
-import type { HostAgent } from "./host-agent.js";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import type { HostAgent } from "./host-agent.ts";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 /**
  * How long a worker's waiting machines are cached. A former host writes nothing more, so new waiting rows appear only

@@ -7,8 +7,8 @@ import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { machinesOn } from "../workers/worker-rows.js";
-import { listInstances, scanInstances } from "./instances.js";
+import { machinesOn } from "../workers/worker-rows.ts";
+import { listInstances, scanInstances } from "./instances.ts";
 
 const SCHEMA = `
 -- @app app

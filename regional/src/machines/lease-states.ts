@@ -13,8 +13,8 @@ import {
   rowPrefix,
   prefixesWithoutLiveLease,
 } from "@patina/endpoints";
-import type { HostAgent } from "./host-agent.js";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import type { HostAgent } from "./host-agent.ts";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 /** A summary of one worker's leases. A lease covers the machine ids with its prefix, such as `iad-2/docker/`. */
 interface LeaseSummary {

@@ -25,10 +25,10 @@ import {
   type Unconfirmed,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import { FormerHosts } from "./former-hosts.js";
-import type { HostAgent } from "./host-agent.js";
-import { LeaseStates } from "./lease-states.js";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import { FormerHosts } from "./former-hosts.ts";
+import type { HostAgent } from "./host-agent.ts";
+import { LeaseStates } from "./lease-states.ts";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 export interface Unavailability {
   /** The workers that are down, under the column that names them: `{ worker: { "iad-2": "dead" } }`. */

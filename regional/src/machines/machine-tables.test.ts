@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { expect, onTestFinished, test } from "vitest";
-import { machineCounts } from "../workers/worker-rows.js";
-import { AppReader } from "./app-reader.js";
-import { listInstances } from "./instances.js";
+import { machineCounts } from "../workers/worker-rows.ts";
+import { AppReader } from "./app-reader.ts";
+import { listInstances } from "./instances.ts";
 
 const COLUMNS = "(id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, address TEXT)";
 const PLAIN = `-- @app app\nCREATE TABLE vms ${COLUMNS};\n-- @app app\nCREATE TABLE ips ${COLUMNS};`;

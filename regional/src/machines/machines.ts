@@ -5,9 +5,9 @@
  */
 import { type Moves, WORKER_COLUMN } from "@patina/endpoints";
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { movesOf } from "../moves/notes.js";
-import type { Unavailability, MachineAvailability } from "./machine-availability.js";
-import { type InstancePage, listInstances } from "./instances.js";
+import { movesOf } from "../moves/notes.ts";
+import type { Unavailability, MachineAvailability } from "./machine-availability.ts";
+import { type InstancePage, listInstances } from "./instances.ts";
 
 export interface Machines extends InstancePage, Unavailability {
   readonly moves?: Moves;

@@ -6,10 +6,10 @@ import { defaultEndpointRules as rules, listMachines, type MachineRow, type OutO
 import { systemNow } from "@patina/system";
 import type { RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { openRegionStore, type RegionStore } from "../testing/region-store.js";
-import { AppReader } from "./app-reader.js";
-import { listInstances } from "./instances.js";
-import { RegionAppStates } from "./region-app-states.js";
+import { openRegionStore, type RegionStore } from "../testing/region-store.ts";
+import { AppReader } from "./app-reader.ts";
+import { listInstances } from "./instances.ts";
+import { RegionAppStates } from "./region-app-states.ts";
 
 let region: RegionStore;
 let appStates: RegionAppStates;

@@ -9,14 +9,14 @@ import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { truncateMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppChangeKind, type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
-import { MoveNoteDeadlines, movesOf } from "../moves/notes.js";
-import type { AppReader } from "./app-reader.js";
-import type { MachineAvailability } from "./machine-availability.js";
-import { appsOn, workerColumns } from "./machines.js";
-import { RowCache } from "./row-cache.js";
-import { catchUpLagMs, LateWorkers } from "./staleness.js";
-import { WorkerAddresses } from "./worker-addresses.js";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import { MoveNoteDeadlines, movesOf } from "../moves/notes.ts";
+import type { AppReader } from "./app-reader.ts";
+import type { MachineAvailability } from "./machine-availability.ts";
+import { appsOn, workerColumns } from "./machines.ts";
+import { RowCache } from "./row-cache.ts";
+import { catchUpLagMs, LateWorkers } from "./staleness.ts";
+import { WorkerAddresses } from "./worker-addresses.ts";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 interface RegionAppStatesInputs {
   readonly daemon: Pick<Daemon, "freshness" | "replica" | "members" | "onEvent" | "database">;

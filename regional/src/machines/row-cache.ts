@@ -8,7 +8,7 @@
 import type { ChangedRow } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs } from "@patina/system";
-import { AppRows, idOf, type ListedRows } from "./app-rows.js";
+import { AppRows, idOf, type ListedRows } from "./app-rows.ts";
 
 /** An app with fewer rows is cached only if it is shortened. Otherwise, all its rows are read after each change. */
 const KEPT_ROWS_MIN = 33;

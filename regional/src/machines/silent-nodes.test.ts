@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { expect, onTestFinished, test } from "vitest";
-import { openDownNodesFile } from "./silent-nodes.js";
+import { openDownNodesFile } from "./silent-nodes.ts";
 
 test("reads the silent.json that an agent of 00e4f0f2 wrote", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-silent-"));

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { BackgroundFile, readJsonFile } from "@patina/system";
 import { z } from "zod";
-import type { SavedDownNodes } from "./host-agent.js";
+import type { SavedDownNodes } from "./host-agent.ts";
 
 export function openDownNodesFile(daemon: Pick<Daemon, "config" | "log" | "onStop">): SavedDownNodes {
   const path = join(daemon.config.node_dir, "silent.json");

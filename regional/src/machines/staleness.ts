@@ -7,7 +7,7 @@ import { hlcToMs, type Now } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { MachineRow } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 interface AgeInputs extends Pick<Daemon, "replica"> {
   readonly database: Pick<Daemon["database"], "highWater">;

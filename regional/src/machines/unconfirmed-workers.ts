@@ -4,9 +4,9 @@
  * stopped, so endpoint lists prefer the machines of other workers.
  */
 import { UnconfirmedWorkerDetector, type Peer, type Unconfirmed } from "@patina/endpoints";
-import type { HostAgent } from "./host-agent.js";
-import type { MachineAvailability } from "./machine-availability.js";
-import type { WorkerLiveness } from "./worker-liveness.js";
+import type { HostAgent } from "./host-agent.ts";
+import type { MachineAvailability } from "./machine-availability.ts";
+import type { WorkerLiveness } from "./worker-liveness.ts";
 
 type Inputs = Pick<
   HostAgent,

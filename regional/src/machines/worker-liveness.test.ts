@@ -4,11 +4,11 @@ import { CURRENT_REPLICA, must, replicaStateOf, type RowWrite, type Write } from
 import type { Member } from "@patina/membership";
 import { systemNow } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { appsOn, machinesOf } from "./machines.js";
-import { openRegionStore, type RegionStore } from "../testing/region-store.js";
-import { OwnName } from "../workers/own-name.js";
-import { MachineAvailability } from "./machine-availability.js";
-import { WorkerLiveness } from "./worker-liveness.js";
+import { appsOn, machinesOf } from "./machines.ts";
+import { openRegionStore, type RegionStore } from "../testing/region-store.ts";
+import { OwnName } from "../workers/own-name.ts";
+import { MachineAvailability } from "./machine-availability.ts";
+import { WorkerLiveness } from "./worker-liveness.ts";
 
 const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 const now = systemNow;

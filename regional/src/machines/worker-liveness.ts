@@ -28,8 +28,8 @@ import {
   gatherAgentFacts,
   isDistinctHost,
   olderNodesOf,
-} from "./agent-facts.js";
-import type { HostAgent, RouterReports, SavedDownNodes } from "./host-agent.js";
+} from "./agent-facts.ts";
+import type { HostAgent, RouterReports, SavedDownNodes } from "./host-agent.ts";
 
 type Inputs = AgentFactsSource & Pick<HostAgent, "log" | "now" | "onEvent" | "recheckMembers" | "replica">;
 

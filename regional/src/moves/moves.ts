@@ -16,8 +16,8 @@ import { isUnfinished, type MachineAt } from "@patina/moves";
 import { keyEquals, quoteName, rowsTable } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import { appOf, assertMovable } from "./step-checks.js";
-import { stepWrites } from "./step-writes.js";
+import { appOf, assertMovable } from "./step-checks.ts";
+import { stepWrites } from "./step-writes.ts";
 
 const MOVES = "_patina_moves";
 /** A move that stays in one state for longer than this is reported in `unfinished-moves`. */

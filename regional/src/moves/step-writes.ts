@@ -9,7 +9,7 @@ import type { Daemon } from "@patina/daemon";
 import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
 import { isExpired, type MachineAt } from "@patina/moves";
 import { systemNow } from "@patina/system";
-import { appOf, assertRowUnchanged, assertSameId, type NotedStep, type Step } from "./step-checks.js";
+import { appOf, assertRowUnchanged, assertSameId, type NotedStep, type Step } from "./step-checks.ts";
 
 /** The most expired notes that one step deletes. */
 const EXPIRED_NOTES_MAX = 100;

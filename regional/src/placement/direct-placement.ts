@@ -6,8 +6,8 @@
 import type { DirectAnswer, DirectRoute } from "@patina/api";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import { LRUCache } from "lru-cache";
-import type { RegionAppStates } from "../machines/region-app-states.js";
-import type { PlacementFinder } from "./placement.js";
+import type { RegionAppStates } from "../machines/region-app-states.ts";
+import type { PlacementFinder } from "./placement.ts";
 
 /** The size of the cache. The least recently used responses are evicted first. */
 const PREPARED_BYTES_MAX = 16 << 20;

@@ -8,7 +8,7 @@ import { monotonicMs } from "@patina/system";
 import { defaultViewConfig, type FleetPart, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { connectToRouters, systemClock as clock } from "@patina/view-io";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { FollowedFile } from "./followed-file.js";
+import { FollowedFile } from "./followed-file.ts";
 
 let dir: string;
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "patina-followed-"))));

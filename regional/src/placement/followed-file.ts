@@ -20,7 +20,7 @@ import {
   readRegions,
   saveContactTimeAndRegions,
   type Statements,
-} from "./followed-tables.js";
+} from "./followed-tables.ts";
 
 /** The delay before changes are saved. A crash loses the changes made during this time. */
 const SAVE_AFTER_MS = 500;

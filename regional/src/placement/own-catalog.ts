@@ -20,7 +20,7 @@ import {
   type View,
   type WorkerSource,
 } from "@patina/view";
-import { onStalenessToggled } from "../machines/staleness.js";
+import { onStalenessToggled } from "../machines/staleness.ts";
 
 interface OwnCatalogInputs {
   readonly daemon: Daemon;

@@ -4,9 +4,9 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { AppNames, relatedNames, type Spellings } from "@patina/placement";
-import { appNames } from "../machines/app-list.js";
-import type { AppReader } from "../machines/app-reader.js";
-import type { RegionAppStates } from "../machines/region-app-states.js";
+import { appNames } from "../machines/app-list.ts";
+import type { AppReader } from "../machines/app-reader.ts";
+import type { RegionAppStates } from "../machines/region-app-states.ts";
 import { Backlog } from "@patina/view";
 import { systemClock } from "@patina/view-io";
 

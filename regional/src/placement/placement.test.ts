@@ -7,10 +7,10 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { connectToRouters, systemClock } from "@patina/view-io";
 import { defaultViewConfig, type FleetPart, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
-import { RegionAppStates } from "../machines/region-app-states.js";
-import { AppReader } from "../machines/app-reader.js";
-import { PlacementFinder } from "./placement.js";
-import { openRegionStore } from "../testing/region-store.js";
+import { RegionAppStates } from "../machines/region-app-states.ts";
+import { AppReader } from "../machines/app-reader.ts";
+import { PlacementFinder } from "./placement.ts";
+import { openRegionStore } from "../testing/region-store.ts";
 
 const servers: Server[] = [];
 afterEach(() => {

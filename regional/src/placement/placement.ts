@@ -25,8 +25,8 @@ import {
 import { monotonicMs } from "@patina/system";
 import { ALL_OTHERS, type AppSnapshot, toPlacedRegion, type View, withAddedAge, type WorkerSource } from "@patina/view";
 import { parseResolveOptions, snapshotWhenLoaded } from "@patina/view-io";
-import type { RegionAppStates } from "../machines/region-app-states.js";
-import { askRouters } from "./ask-routers.js";
+import type { RegionAppStates } from "../machines/region-app-states.ts";
+import { askRouters } from "./ask-routers.ts";
 
 const INSTANCES_MAX = 1000;
 

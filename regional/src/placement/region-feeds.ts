@@ -11,14 +11,14 @@ import {
   replicaStatus,
   type WorkerSource,
 } from "@patina/view";
-import { appNames } from "../machines/app-list.js";
-import type { AppReader } from "../machines/app-reader.js";
-import type { RegionAppStates } from "../machines/region-app-states.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
-import { onStalenessToggled, staleMsOf } from "../machines/staleness.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import type { Routers } from "../routers/routers.js";
-import { parseToken, type WriteWaiter } from "./read-your-writes.js";
+import { appNames } from "../machines/app-list.ts";
+import type { AppReader } from "../machines/app-reader.ts";
+import type { RegionAppStates } from "../machines/region-app-states.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
+import { onStalenessToggled, staleMsOf } from "../machines/staleness.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import type { Routers } from "../routers/routers.ts";
+import { parseToken, type WriteWaiter } from "./read-your-writes.ts";
 
 interface RouterFeedInputs {
   readonly daemon: Daemon;

@@ -22,18 +22,18 @@ import {
   WorkerSource,
 } from "@patina/view";
 import { connectToRegions, connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
-import type { AppReader } from "../machines/app-reader.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
-import { OwnWrites } from "../machines/own-writes.js";
-import { RegionAppStates } from "../machines/region-app-states.js";
-import { staleMsOf } from "../machines/staleness.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import type { Routers } from "../routers/routers.js";
-import { FollowedFile } from "./followed-file.js";
-import { ownCatalog } from "./own-catalog.js";
-import { OwnNames } from "./own-names.js";
-import { WriteWaiter } from "./read-your-writes.js";
-import { openRouterFeed, openWatchFeed } from "./region-feeds.js";
+import type { AppReader } from "../machines/app-reader.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
+import { OwnWrites } from "../machines/own-writes.ts";
+import { RegionAppStates } from "../machines/region-app-states.ts";
+import { staleMsOf } from "../machines/staleness.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import type { Routers } from "../routers/routers.ts";
+import { FollowedFile } from "./followed-file.ts";
+import { ownCatalog } from "./own-catalog.ts";
+import { OwnNames } from "./own-names.ts";
+import { WriteWaiter } from "./read-your-writes.ts";
+import { openRouterFeed, openWatchFeed } from "./region-feeds.ts";
 
 interface WorkerViewOptions {
   readonly daemon: Daemon;

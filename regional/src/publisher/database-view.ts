@@ -6,7 +6,7 @@
 import type { Hlc } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { RegionMember, RegionView } from "@patina/publisher";
-import { AppReader, type PlacementClass } from "../machines/app-reader.js";
+import { AppReader, type PlacementClass } from "../machines/app-reader.ts";
 
 /** The parts of a daemon that the view reads. */
 export interface ViewInputs extends Pick<

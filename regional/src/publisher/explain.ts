@@ -24,10 +24,10 @@ import {
   healthOfRow,
   explainIfUnhealthy,
 } from "@patina/endpoints";
-import type { PublisherDriver } from "./publisher-driver.js";
-import type { AppReader } from "../machines/app-reader.js";
-import { machinesOf } from "../machines/machines.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
+import type { PublisherDriver } from "./publisher-driver.ts";
+import type { AppReader } from "../machines/app-reader.ts";
+import { machinesOf } from "../machines/machines.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
 
 export interface ExplainParts {
   readonly daemon: Daemon;

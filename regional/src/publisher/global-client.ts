@@ -8,10 +8,10 @@ import { type IndexParts, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/publisher";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { PlacementClass } from "../machines/app-reader.js";
-import type { LocalAppsCopy } from "./local-apps-copy.js";
-import type { RevokedHosts } from "./revoked-hosts.js";
-import { PUBLISHER } from "../tier.js";
+import type { PlacementClass } from "../machines/app-reader.ts";
+import type { LocalAppsCopy } from "./local-apps-copy.ts";
+import type { RevokedHosts } from "./revoked-hosts.ts";
+import { PUBLISHER } from "../tier.ts";
 
 export interface GlobalClientOptions {
   /**

@@ -7,7 +7,7 @@ import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { changeLocalApps, type Daemon } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { PUBLISHER } from "../tier.js";
+import { PUBLISHER } from "../tier.ts";
 
 export class LocalAppsCopy {
   readonly #daemon: Daemon;

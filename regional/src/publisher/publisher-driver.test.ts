@@ -12,9 +12,9 @@ import type { Daemon } from "@patina/daemon";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Routers } from "../routers/routers.js";
-import { PublisherDriver } from "./publisher-driver.js";
-import { SCHEMA_FILES } from "../tier.js";
+import { Routers } from "../routers/routers.ts";
+import { PublisherDriver } from "./publisher-driver.ts";
+import { SCHEMA_FILES } from "../tier.ts";
 
 let dir: string;
 let database: ReplicatedDatabase;

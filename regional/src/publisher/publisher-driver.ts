@@ -25,22 +25,22 @@ import {
   defaultPublisherConfig,
 } from "@patina/publisher";
 import { systemNow } from "@patina/system";
-import type { Routers } from "../routers/routers.js";
-import type { PlacementClass } from "../machines/app-reader.js";
-import { GlobalClient } from "./global-client.js";
-import { LocalAppsCopy } from "./local-apps-copy.js";
-import { logReport, unpublishableText } from "./publisher-reports.js";
+import type { Routers } from "../routers/routers.ts";
+import type { PlacementClass } from "../machines/app-reader.ts";
+import { GlobalClient } from "./global-client.ts";
+import { LocalAppsCopy } from "./local-apps-copy.ts";
+import { logReport, unpublishableText } from "./publisher-reports.ts";
 import {
   auditRequest,
   heartbeatRequest,
   lastHeartbeatRequest,
   publishRequest,
   type RouterRequest,
-} from "./router-requests.js";
-import { RevokedHosts } from "./revoked-hosts.js";
-import { RequestSender } from "./request-sender.js";
-import { DatabaseView } from "./database-view.js";
-import { PUBLISHER } from "../tier.js";
+} from "./router-requests.ts";
+import { RevokedHosts } from "./revoked-hosts.ts";
+import { RequestSender } from "./request-sender.ts";
+import { DatabaseView } from "./database-view.ts";
+import { PUBLISHER } from "../tier.ts";
 
 export interface PublisherDriverOptions {
   readonly daemon: Daemon;

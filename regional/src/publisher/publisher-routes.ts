@@ -6,8 +6,8 @@ import { bodyOf, admittedRequestOf as callerOf, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { Hono } from "hono";
-import type { Routers } from "../routers/routers.js";
-import type { PublisherDriver } from "./publisher-driver.js";
+import type { Routers } from "../routers/routers.ts";
+import type { PublisherDriver } from "./publisher-driver.ts";
 
 interface Parts {
   readonly daemon: Daemon;

@@ -14,8 +14,8 @@ import {
 } from "@patina/publisher";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { DatabaseView } from "./database-view.js";
-import { SCHEMA_FILES } from "../tier.js";
+import { DatabaseView } from "./database-view.ts";
+import { SCHEMA_FILES } from "../tier.ts";
 
 const schemaSql = SCHEMA_FILES.map((file) => readFileSync(file, "utf8"));
 const WALL_MS = 1_800_000_000_000;

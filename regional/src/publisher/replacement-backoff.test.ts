@@ -1,7 +1,7 @@
 /** The pause after a region was replaced. */
 import { expect, test } from "vitest";
 import { AppError } from "@patina/base";
-import { ASK_AGAIN_MS, ReplacementBackoff } from "./replacement-backoff.js";
+import { ASK_AGAIN_MS, ReplacementBackoff } from "./replacement-backoff.ts";
 
 const refusal = new AppError("region-replaced", "generation 2 publishes, this is 1");
 

@@ -8,9 +8,9 @@
 import type { PublisherInput } from "@patina/publisher";
 import type { Daemon } from "@patina/daemon";
 import { systemNow } from "@patina/system";
-import type { Routers } from "../routers/routers.js";
-import { ReplacementBackoff } from "./replacement-backoff.js";
-import type { RouterRequest } from "./router-requests.js";
+import type { Routers } from "../routers/routers.ts";
+import { ReplacementBackoff } from "./replacement-backoff.ts";
+import type { RouterRequest } from "./router-requests.ts";
 
 interface SenderOptions {
   readonly daemon: Daemon;

@@ -8,7 +8,7 @@ import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Daemon, learnRevokedHosts, revokedDigest } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { PUBLISHER } from "../tier.js";
+import { PUBLISHER } from "../tier.ts";
 
 export class RevokedHosts {
   readonly #daemon: Daemon;

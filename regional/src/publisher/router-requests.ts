@@ -4,7 +4,7 @@
  * file defines the HTTP call and those inputs. An effect's `to` is a position in the list of routers.
  */
 import type { PublisherEffect, PublisherInput, PublishedHeartbeat } from "@patina/publisher";
-import type { GlobalClient } from "./global-client.js";
+import type { GlobalClient } from "./global-client.ts";
 
 export interface RouterRequest<T> {
   readonly send: () => Promise<T>;

@@ -17,8 +17,8 @@ import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/publis
 import { newSeed, systemNow } from "@patina/system";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
-import type { RouterReports } from "../machines/host-agent.js";
-import type { Routers } from "./routers.js";
+import type { RouterReports } from "../machines/host-agent.ts";
+import type { Routers } from "./routers.ts";
 
 const PAUSE_MIN_MS = 1000;
 /** The average interval between the whole region's polls. With 10 live agents, each agent polls every 50 s. */

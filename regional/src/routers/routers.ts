@@ -13,9 +13,9 @@ import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/publisher";
 import { BackgroundFile, everySecondsWithoutOverlap, newSeed, systemNow } from "@patina/system";
-import { askPeerForRouters, askRoutersForMembers } from "./router-queries.js";
-import { listAtStart, readSavedList } from "./saved-routers.js";
-import { startStandaloneChecks, type StandaloneCheckOptions } from "./standalone.js";
+import { askPeerForRouters, askRoutersForMembers } from "./router-queries.ts";
+import { listAtStart, readSavedList } from "./saved-routers.ts";
+import { startStandaloneChecks, type StandaloneCheckOptions } from "./standalone.ts";
 
 /** The shortest pause between two rounds of requests. */
 const PAUSE_MIN_SECONDS = 5;

@@ -5,7 +5,7 @@
  * the setting: after a start, and whenever its replica has been stale.
  */
 import { isUpFor, type Rng } from "@patina/base";
-import { type Agent, isLagMeasured, isSoleMember, type Peer } from "./replica-knowledge.js";
+import { type Agent, isLagMeasured, isSoleMember, type Peer } from "./replica-knowledge.ts";
 
 /** How many peers one check asks. */
 const PEERS_ASKED_MAX = 4;

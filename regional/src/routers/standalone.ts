@@ -2,7 +2,7 @@
 import { Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
-import { StandaloneDecision } from "./standalone-decision.js";
+import { StandaloneDecision } from "./standalone-decision.ts";
 
 export interface StandaloneCheckOptions {
   readonly agent: Pick<

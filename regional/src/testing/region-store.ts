@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SCHEMA_FILES, asFirstReleased } from "../tier.js";
+import { SCHEMA_FILES, asFirstReleased } from "../tier.ts";
 
 export interface RegionStore {
   readonly database: ReplicatedDatabase;

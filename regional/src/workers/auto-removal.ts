@@ -18,9 +18,9 @@ import {
   removedNodes,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import type { HostAgent, RouterReports } from "../machines/host-agent.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import { splitIntoBatches, writeRows } from "./write-rows.js";
+import type { HostAgent, RouterReports } from "../machines/host-agent.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import { splitIntoBatches, writeRows } from "./write-rows.ts";
 
 /** The most hosts that one tick handles. The others wait for the next second. */
 const HOSTS_AT_ONCE_MAX = 20;

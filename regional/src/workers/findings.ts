@@ -2,14 +2,14 @@
 import { EVENTS_MAX, MEMBERS_TABLE_NAME, readEvents } from "@patina/database";
 import { absenceOf, UNCONFIRMED_TEXTS, WHOLE_REGION } from "@patina/endpoints";
 import { shellWord, whoText } from "@patina/health";
-import type { HostAgent } from "../machines/host-agent.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import { joinNames, NAMED_MAX } from "./finding-names.js";
-import type { LifeCycle } from "./life-cycle.js";
-import { type OwnName, RENAME, REPLACED } from "./own-name.js";
-import type { OwnRemovalHandler } from "./own-removal.js";
-import { workersHavingMachines } from "./worker-rows.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import { joinNames, NAMED_MAX } from "./finding-names.ts";
+import type { LifeCycle } from "./life-cycle.ts";
+import { type OwnName, RENAME, REPLACED } from "./own-name.ts";
+import type { OwnRemovalHandler } from "./own-removal.ts";
+import { workersHavingMachines } from "./worker-rows.ts";
 
 /** Within this time, a host that drained itself for a shutdown should have stopped, or have rebooted and resumed. */
 const SHUTDOWN_MS_MAX = 180_000;

@@ -27,13 +27,13 @@ import { failingText, shellWord } from "@patina/health";
 import { everySecondsWithoutOverlap, inSlices, monotonicMs } from "@patina/system";
 import { addMachineGauges } from "@patina/telemetry";
 import type { Hono } from "hono";
-import { appNames } from "../machines/app-list.js";
-import type { AppReader } from "../machines/app-reader.js";
-import { scanInstances } from "../machines/instances.js";
-import { appsOn, workerColumns } from "../machines/machines.js";
-import { joinNames } from "./finding-names.js";
-import { HealthTally } from "./health-tally.js";
-import type { WorkerTracking } from "./worker-tracking.js";
+import { appNames } from "../machines/app-list.ts";
+import type { AppReader } from "../machines/app-reader.ts";
+import { scanInstances } from "../machines/instances.ts";
+import { appsOn, workerColumns } from "../machines/machines.ts";
+import { joinNames } from "./finding-names.ts";
+import { HealthTally } from "./health-tally.ts";
+import type { WorkerTracking } from "./worker-tracking.ts";
 
 /**
  * A router waits two seconds for the response. This timeout leaves enough of that for this agent to count for itself.

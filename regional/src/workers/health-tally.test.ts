@@ -1,7 +1,7 @@
 /** From a region's machine counts to the findings of `patina status`. */
 import { ALERTED_SEVERITIES, IMPAIRED_APPS_MAX, judgeFleet, summariseMostlyFailing } from "@patina/health";
 import { expect, test } from "vitest";
-import { HealthTally } from "./health-tally.js";
+import { HealthTally } from "./health-tally.ts";
 
 const ONE_OF_THREE = { passing: 1, failing: 2, silent: 0 };
 

@@ -17,12 +17,12 @@ import {
   WORKER_SOURCES,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import type { HostAgent } from "../machines/host-agent.js";
-import type { LifeCycle } from "./life-cycle.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
-import { workersHavingMachines } from "./worker-rows.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import { joinNames } from "./finding-names.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import type { LifeCycle } from "./life-cycle.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
+import { workersHavingMachines } from "./worker-rows.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import { joinNames } from "./finding-names.ts";
 
 /** The most problems of a registrar that a finding quotes. The registrar's log has all of them. */
 const PROBLEMS_NAMED_MAX = 2;

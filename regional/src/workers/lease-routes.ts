@@ -14,7 +14,7 @@ import {
   WORKER_SOURCES,
 } from "@patina/endpoints";
 import type { Context, Hono } from "hono";
-import type { OwnRegistrars } from "./own-registrars.js";
+import type { OwnRegistrars } from "./own-registrars.ts";
 
 /** `self` is the name of this agent's worker, and `generation` is that of its open database. */
 export function addLeaseRoutes(

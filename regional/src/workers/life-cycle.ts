@@ -9,11 +9,11 @@ import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@pat
 import { deletionOf, type WorkerRow } from "@patina/database";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import type { HostAgent } from "../machines/host-agent.js";
-import type { MachineAvailability } from "../machines/machine-availability.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import { workersHavingMachines } from "./worker-rows.js";
-import { splitIntoBatches, writeRows } from "./write-rows.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import type { MachineAvailability } from "../machines/machine-availability.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import { workersHavingMachines } from "./worker-rows.ts";
+import { splitIntoBatches, writeRows } from "./write-rows.ts";
 
 /** The removal time of a worker that has never been removed as a whole. */
 const NEVER_REMOVED_MS = 0;

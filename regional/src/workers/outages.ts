@@ -4,8 +4,8 @@
  */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import type { WorkerTracking } from "./worker-tracking.js";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import type { WorkerTracking } from "./worker-tracking.ts";
 
 export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: WorkerTracking): void {
   const isUp = (worker: string): boolean => !workers.down.has(worker) && workers.reachableNodesOf(worker).length > 0;

@@ -11,9 +11,9 @@
 import { AppError, hlcToMs, type RowWrite, safeWallMsOf, type Write } from "@patina/base";
 import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import type { HostAgent } from "../machines/host-agent.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import { writeRows } from "./write-rows.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import { writeRows } from "./write-rows.ts";
 
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
 export const RENAME = "Stop this host, or give its worker another name.";

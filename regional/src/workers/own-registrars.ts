@@ -20,9 +20,9 @@ import {
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
 import { bootId } from "@patina/system";
-import type { HostAgent } from "../machines/host-agent.js";
-import { workersHavingMachines } from "./worker-rows.js";
-import { writeRows } from "./write-rows.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import { workersHavingMachines } from "./worker-rows.ts";
+import { writeRows } from "./write-rows.ts";
 
 /** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
 const CLUSTERS_MAX = 256;

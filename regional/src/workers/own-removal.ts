@@ -7,8 +7,8 @@ import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
 import { deletionOf, ORDERS, type RowRewrite } from "@patina/database";
-import type { HostAgent } from "../machines/host-agent.js";
-import { splitIntoBatches, writeRows } from "./write-rows.js";
+import type { HostAgent } from "../machines/host-agent.ts";
+import { splitIntoBatches, writeRows } from "./write-rows.ts";
 
 /**
  * How many rows are rewritten concurrently. Each row is a separate write, so that a rejected row does not block the

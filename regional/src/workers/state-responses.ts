@@ -2,8 +2,8 @@
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
-import type { WorkerTracking } from "./worker-tracking.js";
-import { machineCounts } from "./worker-rows.js";
+import type { WorkerTracking } from "./worker-tracking.ts";
+import { machineCounts } from "./worker-rows.ts";
 
 interface StateSources {
   readonly daemon: Daemon;

@@ -9,10 +9,10 @@ import type { Daemon } from "@patina/daemon";
 import { containerOf, type EndpointRules, machineIdOf, healthOfRow, statusOfRow } from "@patina/endpoints";
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
-import { workerColumns } from "../machines/machines.js";
-import type { WorkerLiveness } from "../machines/worker-liveness.js";
-import type { WorkerTracking } from "./worker-tracking.js";
-import { machinesOn } from "./worker-rows.js";
+import { workerColumns } from "../machines/machines.ts";
+import type { WorkerLiveness } from "../machines/worker-liveness.ts";
+import type { WorkerTracking } from "./worker-tracking.ts";
+import { machinesOn } from "./worker-rows.ts";
 
 type Report = GivenAnswer<typeof API.getWorkerReport>;
 

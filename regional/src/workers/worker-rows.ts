@@ -3,8 +3,8 @@
  * several machine tables, so each query covers all those that have a worker column.
  */
 import { quoteName, type ReplicatedDatabase } from "@patina/database";
-import { type Instance, instanceOf, STATE, withoutLongValues } from "../machines/instances.js";
-import { workerColumn } from "../machines/machines.js";
+import { type Instance, instanceOf, STATE, withoutLongValues } from "../machines/instances.ts";
+import { workerColumn } from "../machines/machines.ts";
 
 interface WorkerTable {
   readonly table: string;

@@ -3,17 +3,17 @@
  * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
  * simulator each create one `WorkerTracking` per agent, and call `tick` every second.
  */
-import type { HostAgent, RouterReports } from "../machines/host-agent.js";
-import { AutoRemoval } from "./auto-removal.js";
-import { watchOwnHostFindings, watchWorkerFindings } from "./findings.js";
-import { watchLeaseFindings } from "./lease-findings.js";
-import { LifeCycle } from "./life-cycle.js";
-import { OwnName } from "./own-name.js";
-import { OwnRemovalHandler } from "./own-removal.js";
-import { OwnRegistrars } from "./own-registrars.js";
-import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
-import { MachineAvailability } from "../machines/machine-availability.js";
-import { type LivenessSources, WorkerLiveness } from "../machines/worker-liveness.js";
+import type { HostAgent, RouterReports } from "../machines/host-agent.ts";
+import { AutoRemoval } from "./auto-removal.ts";
+import { watchOwnHostFindings, watchWorkerFindings } from "./findings.ts";
+import { watchLeaseFindings } from "./lease-findings.ts";
+import { LifeCycle } from "./life-cycle.ts";
+import { OwnName } from "./own-name.ts";
+import { OwnRemovalHandler } from "./own-removal.ts";
+import { OwnRegistrars } from "./own-registrars.ts";
+import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.ts";
+import { MachineAvailability } from "../machines/machine-availability.ts";
+import { type LivenessSources, WorkerLiveness } from "../machines/worker-liveness.ts";
 
 export interface WorkerOptions extends LivenessSources {
   readonly addressColumn: string;

@@ -3,7 +3,7 @@
  * worker's rows.
  */
 import type { RowWrite } from "@patina/base";
-import type { HostAgent } from "../machines/host-agent.js";
+import type { HostAgent } from "../machines/host-agent.ts";
 
 /**
  * The most rows that one transaction deletes. Splitting a removal is safe, because the worker is out of all endpoint

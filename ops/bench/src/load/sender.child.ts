@@ -5,10 +5,10 @@
 import { once } from "node:events";
 import { Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
-import { type BenchAgent, startAgent } from "../subjects/agent.js";
-import { rowsWrite } from "../subjects/databases.js";
-import { Machines } from "../subjects/machines.js";
-import type { SenderOrder, SenderReady } from "./sender.js";
+import { type BenchAgent, startAgent } from "../subjects/agent.ts";
+import { rowsWrite } from "../subjects/databases.ts";
+import { Machines } from "../subjects/machines.ts";
+import type { SenderOrder, SenderReady } from "./sender.ts";
 
 const ROWS_PER_TRANSACTION = 100;
 const IN_FLIGHT = 8;

@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { must } from "@patina/base";
 import { machineNs, parseAddress } from "@patina/system";
-import type { Latencies, Questions } from "./steady-questions.js";
+import type { Latencies, Questions } from "./steady-questions.ts";
 
 const PER_SECOND = { dns: 500, http: 200 };
 /** The first answers for an app are slower, and so is this process at first. */

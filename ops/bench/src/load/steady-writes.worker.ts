@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "@patina/base";
-import { MachinePuts } from "../machine-puts.js";
-import type { SteadyOrder } from "./steady-writes.js";
+import { MachinePuts } from "../machine-puts.ts";
+import type { SteadyOrder } from "./steady-writes.ts";
 
 const ROWS = 1000;
 

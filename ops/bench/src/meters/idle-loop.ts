@@ -1,7 +1,7 @@
 /** An idle thread beside a measured one. Its event loop shows which delays are caused by the machine. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { LoopDelays } from "./loop-watch.js";
+import type { LoopDelays } from "./loop-watch.ts";
 
 export class IdleLoop {
   readonly #worker: Worker;

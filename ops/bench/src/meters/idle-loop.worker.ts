@@ -1,7 +1,7 @@
 /** The thread of `IdleLoop`. */
 import { parentPort } from "node:worker_threads";
 import { must } from "@patina/base";
-import { LoopWatch } from "./loop-watch.js";
+import { LoopWatch } from "./loop-watch.ts";
 
 const port = must(parentPort, "a parent thread");
 const loop = new LoopWatch();

@@ -1,7 +1,7 @@
 /** Shows from outside how long an agent's main thread is held up. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api";
-import { secondsOf } from "../rounds.js";
+import { secondsOf } from "../rounds.ts";
 
 const ASK_EVERY_MS = 5;
 

@@ -1,6 +1,6 @@
 /** A client that subscribes to the written rows and reads their numbers. */
 import { request } from "node:http";
-import type { Arrivals } from "./arrivals.js";
+import type { Arrivals } from "./arrivals.ts";
 
 interface Line {
   readonly change?: [kind: string, row: number, cells: [id: string, n: number], change: number];

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import type { Host, Service } from "@patina/testkit";
-import { retry, type Servers } from "./servers.js";
+import { retry, type Servers } from "./servers.ts";
 
 const CHILD = fileURLToPath(new URL("./bare-http.child.js", import.meta.url));
 

@@ -15,8 +15,8 @@ import {
   readManifest,
 } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
-import { peakMibOf } from "../meters/process-tree.js";
-import { secondsOf } from "../rounds.js";
+import { peakMibOf } from "../meters/process-tree.ts";
+import { secondsOf } from "../rounds.ts";
 
 const [url = "", id = "", toPath = ""] = process.argv.slice(2);
 const store = openObjectStore(url);

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import type { Host, Service } from "@patina/testkit";
-import { CONSUL } from "./consul.js";
+import { CONSUL } from "./consul.ts";
 
 const SERVERS = 3;
 /** Patina's agents use Consul's usual ports. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import { type Machine, succeeds, until } from "@patina/testkit";
-import { retry, type Servers } from "./servers.js";
+import { retry, type Servers } from "./servers.ts";
 
 export const CONSUL = "consul";
 export const CONSUL_DOMAIN = "service.consul";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import { DNS_DOMAIN, type Machine } from "@patina/testkit";
-import type { Servers } from "./servers.js";
+import type { Servers } from "./servers.ts";
 
 export const COREDNS = "coredns";
 const IP = "127.0.0.1";

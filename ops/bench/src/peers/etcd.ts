@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { Etcd3, type Watcher } from "etcd3";
 import { freePorts } from "@patina/security/testing";
-import { retry, Servers } from "./servers.js";
-import { Arrivals } from "../meters/arrivals.js";
+import { retry, Servers } from "./servers.ts";
+import { Arrivals } from "../meters/arrivals.ts";
 
 export const ETCD_SERVER = "etcd";
 const SIZE = 3;

@@ -7,8 +7,8 @@ import { must } from "@patina/base";
 import { type KV, Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { freePorts } from "@patina/security/testing";
-import { retry, Servers } from "./servers.js";
-import { Arrivals } from "../meters/arrivals.js";
+import { retry, Servers } from "./servers.ts";
+import { Arrivals } from "../meters/arrivals.ts";
 
 export const NATS_SERVER = "nats-server";
 const SIZE = 3;

@@ -6,8 +6,8 @@ import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import { within } from "../pacing.js";
-import { kill, Servers } from "./servers.js";
+import { within } from "../pacing.ts";
+import { kill, Servers } from "./servers.ts";
 
 export const SERF = "serf";
 const MEETS_WITHIN_MS = 60_000;

@@ -7,8 +7,8 @@ import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
-import { CLUSTER } from "./databases.js";
-import { MACHINES_SCHEMA } from "./machines.js";
+import { CLUSTER } from "./databases.ts";
+import { MACHINES_SCHEMA } from "./machines.ts";
 
 export interface BenchAgent {
   readonly driver: AgentDriver;

@@ -9,7 +9,7 @@ import { Maintenance, SWEEP_ENTRIES, sweepPauseMs } from "@patina/daemon";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { ReplicatedDatabase } from "@patina/database";
 import { Database, type PreparedStatement } from "@patina/sqlite";
-import { type Machine, type Machines, MACHINES_SCHEMA, UPSERT } from "./machines.js";
+import { type Machine, type Machines, MACHINES_SCHEMA, UPSERT } from "./machines.ts";
 
 /** A store uses one connection of each kind. It is compared with plain SQLite of the same kind. */
 export type Durability = "FULL" | "NORMAL";

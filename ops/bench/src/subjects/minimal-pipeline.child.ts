@@ -8,8 +8,8 @@ import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { createServer as createTlsServer } from "node:tls";
 import { MemberTls, parseCredentials } from "@patina/security";
-import { BareDatabase } from "./databases.js";
-import type { PipelineEnd, PipelineOrder } from "./minimal-pipeline.js";
+import { BareDatabase } from "./databases.ts";
+import type { PipelineEnd, PipelineOrder } from "./minimal-pipeline.ts";
 
 interface Put {
   readonly id: string;

@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { NodeId } from "@patina/base";
 import { newNodeId } from "@patina/system";
-import { MachinePuts, PUT_ROWS } from "../machine-puts.js";
-import { Arrivals } from "../meters/arrivals.js";
-import { subscribe } from "../meters/subscription.js";
-import { newCredentials } from "../peers/new-credentials.js";
+import { MachinePuts, PUT_ROWS } from "../machine-puts.ts";
+import { Arrivals } from "../meters/arrivals.ts";
+import { subscribe } from "../meters/subscription.ts";
+import { newCredentials } from "../peers/new-credentials.ts";
 
 const CHILD = fileURLToPath(new URL("./minimal-pipeline.child.js", import.meta.url));
 

@@ -3,10 +3,10 @@
  * HTTP, and a subscription at another one receives it.
  */
 import { Fleet, NO_CHECKPOINTS } from "@patina/testkit";
-import { MachinePuts, PUT_ROWS } from "../machine-puts.js";
-import { Arrivals } from "../meters/arrivals.js";
-import { subscribe } from "../meters/subscription.js";
-import { usersRegion } from "./users-region.js";
+import { MachinePuts, PUT_ROWS } from "../machine-puts.ts";
+import { Arrivals } from "../meters/arrivals.ts";
+import { subscribe } from "../meters/subscription.ts";
+import { usersRegion } from "./users-region.ts";
 
 export class RealAgents {
   readonly #fleet: Fleet;

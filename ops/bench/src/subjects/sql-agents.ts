@@ -4,9 +4,9 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { Fleet, NO_CHECKPOINTS, type Service, type Settings, until } from "@patina/testkit";
-import { installCorrosion, type SqlAgent } from "../peers/corrosion.js";
-import { SqlClient, type SqlStatement } from "./sql-client.js";
-import { usersRegion } from "./users-region.js";
+import { installCorrosion, type SqlAgent } from "../peers/corrosion.ts";
+import { SqlClient, type SqlStatement } from "./sql-client.ts";
+import { usersRegion } from "./users-region.ts";
 
 export type System = "Patina" | "Corrosion";
 

@@ -5,8 +5,8 @@
 import { PatinaClient } from "@patina/api";
 import { systemNow } from "@patina/system";
 import { DevFleet } from "@patina/testkit";
-import { type Figure, figureAlone } from "../report.js";
-import type { SuiteOptions } from "./suite.js";
+import { type Figure, figureAlone } from "../report.ts";
+import type { SuiteOptions } from "./suite.ts";
 
 const HOLD_DOWN_MS = 1000;
 /** Few enough apps disappear that the brake allows it, which stops removals from a fifth on. */

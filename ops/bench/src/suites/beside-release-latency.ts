@@ -1,10 +1,10 @@
 /** The time from a write at one agent to a live query at another: three of today's agents beside three of an earlier release. */
 import { buildRelease } from "@patina/testkit";
-import { type Delivery, LOST_AFTER_MS, pacedLatencies, within } from "../pacing.js";
-import { type Figure, figure, type Measured } from "../report.js";
-import { interleave, percentile } from "../rounds.js";
-import { RealAgents } from "../subjects/real-agents.js";
-import type { SuiteOptions } from "./suite.js";
+import { type Delivery, LOST_AFTER_MS, pacedLatencies, within } from "../pacing.ts";
+import { type Figure, figure, type Measured } from "../report.ts";
+import { interleave, percentile } from "../rounds.ts";
+import { RealAgents } from "../subjects/real-agents.ts";
+import type { SuiteOptions } from "./suite.ts";
 
 const [AGENTS, VALUE_BYTES] = [3, 400];
 /** Few writes leave the agents idle, so the p99 shows their regular work and not a queue. */

@@ -15,14 +15,14 @@ import {
   succeeds,
   until,
 } from "@patina/testkit";
-import { costOf } from "../meters/cost.js";
-import { cpuMsOf, endedChildrenMs } from "../meters/process-tree.js";
-import { untilQuiet } from "../meters/quiet.js";
-import { type Figure, figure } from "../report.js";
-import { configText } from "../subjects/machines.js";
-import { AS_ADDED } from "../subjects/users-region.js";
-import { latencyBesideSuite } from "./beside-release-latency.js";
-import type { Suite, SuiteOptions } from "./suite.js";
+import { costOf } from "../meters/cost.ts";
+import { cpuMsOf, endedChildrenMs } from "../meters/process-tree.ts";
+import { untilQuiet } from "../meters/quiet.ts";
+import { type Figure, figure } from "../report.ts";
+import { configText } from "../subjects/machines.ts";
+import { AS_ADDED } from "../subjects/users-region.ts";
+import { latencyBesideSuite } from "./beside-release-latency.ts";
+import type { Suite, SuiteOptions } from "./suite.ts";
 
 const FULL = { rows: 100_000, writes: 4000, changes: 2000, apps: 300_000 };
 const QUICK = { rows: 20_000, writes: 500, changes: 250, apps: 60_000 };

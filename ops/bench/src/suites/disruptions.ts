@@ -4,11 +4,11 @@ import { asAppError, assert } from "@patina/base";
 import { missingPrograms } from "@patina/base/testing";
 import { CEPH_PROGRAMS, type CephServer, startCephServer } from "@patina/checkpoint/testing";
 import { Fleet, isFakeTimeInstalled, type Host, type Settings, until, WrongClock, PoorLink } from "@patina/testkit";
-import { slowestAnswerMs } from "../meters/slowest-answer.js";
-import { type Figure, figure, figureAlone, unmeasured } from "../report.js";
-import { secondsOf } from "../rounds.js";
-import type { Suite, SuiteOptions } from "./suite.js";
-import { usersRegion } from "../subjects/users-region.js";
+import { slowestAnswerMs } from "../meters/slowest-answer.ts";
+import { type Figure, figure, figureAlone, unmeasured } from "../report.ts";
+import { secondsOf } from "../rounds.ts";
+import type { Suite, SuiteOptions } from "./suite.ts";
+import { usersRegion } from "../subjects/users-region.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { Fleet, type Machine, Observer, PATINA, startProgram, until } from "@patina/testkit";
-import { figure } from "../report.js";
-import type { Suite } from "./suite.js";
+import { figure } from "../report.ts";
+import type { Suite } from "./suite.ts";
 
 const ROUNDS = 5;
 /** The pause between the observer's questions, and so the resolution of the figures. */

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { PatinaClient } from "@patina/api";
 import { DevFleet, PATINA } from "@patina/testkit";
-import { slowestAnswerMs } from "../meters/slowest-answer.js";
-import { type Figure, figure, figureAlone, type Measured } from "../report.js";
-import { median, secondsOf } from "../rounds.js";
-import type { Suite } from "./suite.js";
+import { slowestAnswerMs } from "../meters/slowest-answer.ts";
+import { type Figure, figure, figureAlone, type Measured } from "../report.ts";
+import { median, secondsOf } from "../rounds.ts";
+import type { Suite } from "./suite.ts";
 
 const GROWTH_MAX = 12;
 const HELD_MS_MAX = 50;

@@ -3,8 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { Fleet, type Host, NO_CREDENTIALS, until, withoutTls } from "@patina/testkit";
-import { type Figure, figure, figureAlone } from "../report.js";
-import type { Suite } from "./suite.js";
+import { type Figure, figure, figureAlone } from "../report.ts";
+import type { Suite } from "./suite.ts";
 
 const ROUNDS = 5;
 const ROWS_PER_LOAD = 5000;

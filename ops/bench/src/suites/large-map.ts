@@ -2,11 +2,11 @@
 import { readFileSync } from "node:fs";
 import { INDEX_PARTS_MAX } from "@patina/base";
 import { filledApp, fillIndex, Fleet, type Host, succeeds, until } from "@patina/testkit";
-import { slowestAnswerMs } from "../meters/slowest-answer.js";
-import { type Figure, figure, figureAlone } from "../report.js";
-import { secondsOf } from "../rounds.js";
-import { AS_ADDED } from "../subjects/users-region.js";
-import type { SuiteOptions } from "./suite.js";
+import { slowestAnswerMs } from "../meters/slowest-answer.ts";
+import { type Figure, figure, figureAlone } from "../report.ts";
+import { secondsOf } from "../rounds.ts";
+import { AS_ADDED } from "../subjects/users-region.ts";
+import type { SuiteOptions } from "./suite.ts";
 
 const APPS = { full: 10_000_000, quick: 200_000 };
 const GOALS = { mib: 512, pauseMs: 50, auditKb: 64 };

@@ -1,8 +1,8 @@
 /** A real agent returns after the region has forgotten the deletion of a hundredth of its rows, beside one that starts empty. */
 import { expectThat, Fleet, type Host, outputOf, until } from "@patina/testkit";
-import { writeOwned } from "../load/owned-rows.js";
-import { type Figure, figure } from "../report.js";
-import type { Suite } from "./suite.js";
+import { writeOwned } from "../load/owned-rows.ts";
+import { type Figure, figure } from "../report.ts";
+import type { Suite } from "./suite.ts";
 
 const WITHIN_MS = 600_000;
 /** Enough to find the deletions stable, and to drop their tombstones. */

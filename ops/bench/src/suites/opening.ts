@@ -1,9 +1,9 @@
 /** The processor time that an agent needs to open the database of an old region. Each former host has a forgotten deletion. */
 import { join } from "node:path";
 import { ORIGIN_ID_LENGTH, Ranges } from "@patina/base";
-import { type Figure, figure } from "../report.js";
-import { openStore } from "../subjects/databases.js";
-import type { Suite } from "./suite.js";
+import { type Figure, figure } from "../report.ts";
+import { openStore } from "../subjects/databases.ts";
+import type { Suite } from "./suite.ts";
 
 const ROUNDS = 3;
 

@@ -6,10 +6,10 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet, type Host, NO_CHECKPOINTS, PATINA, until } from "@patina/testkit";
-import { costOf } from "../meters/cost.js";
-import { type Figure, figure } from "../report.js";
-import { usersRegion } from "../subjects/users-region.js";
-import type { Suite } from "./suite.js";
+import { costOf } from "../meters/cost.ts";
+import { type Figure, figure } from "../report.ts";
+import { usersRegion } from "../subjects/users-region.ts";
+import type { Suite } from "./suite.ts";
 
 const PASS_WITHIN_MS = 120_000;
 

@@ -5,10 +5,10 @@ import type { Rng } from "@patina/base";
 import { type Manifest, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { startCephServer } from "@patina/checkpoint/testing";
 import { Fleet, type Host, outputOf, runCommand, until } from "@patina/testkit";
-import { childWithArgument, cpuMsOf, peakMibOf } from "../meters/process-tree.js";
-import { type Figure, figure } from "../report.js";
-import { secondsOf } from "../rounds.js";
-import type { SuiteOptions } from "./suite.js";
+import { childWithArgument, cpuMsOf, peakMibOf } from "../meters/process-tree.ts";
+import { type Figure, figure } from "../report.ts";
+import { secondsOf } from "../rounds.ts";
+import type { SuiteOptions } from "./suite.ts";
 
 const FULL = { rows: 1_000_000, rounds: 3 };
 const QUICK = { rows: 20_000, rounds: 1 };

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type Exchange, ImitatedProvider } from "@patina/checkpoint/testing";
 import { Fleet } from "@patina/testkit";
-import { figure } from "../report.js";
-import type { Suite } from "./suite.js";
+import { figure } from "../report.ts";
+import type { Suite } from "./suite.ts";
 
 const MONTH_SECONDS = 30 * 86_400;
 /** Lets the first base and its test restore pass, which come only once a day. */

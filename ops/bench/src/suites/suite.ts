@@ -1,6 +1,6 @@
 /** The input and output of a suite. */
 import type { Rng } from "@patina/base";
-import type { Figure } from "../report.js";
+import type { Figure } from "../report.ts";
 
 export interface SuiteOptions {
   /** Fewer and smaller measurements, to see that the suite runs. The results are rough. */

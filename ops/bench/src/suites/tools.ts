@@ -20,8 +20,8 @@ import {
   until,
   withoutTls,
 } from "@patina/testkit";
-import { type Figure, figure, unmeasured } from "../report.js";
-import type { Suite } from "./suite.js";
+import { type Figure, figure, unmeasured } from "../report.ts";
+import type { Suite } from "./suite.ts";
 
 const [STEADY, CONTAINER] = ["127.0.0.11", "127.0.0.12"];
 const [QUERIES, PAGES, ROUNDS] = [1000, 100, 5];

@@ -3,8 +3,8 @@
  * generated from the command definitions, and completes commands, flags and their allowed values.
  */
 import { Argument, type Command } from "commander";
-import { SCRIPTS } from "../completion/scripts.js";
-import { wordsOf } from "../completion/words.js";
+import { SCRIPTS } from "../completion/scripts.ts";
+import { wordsOf } from "../completion/words.ts";
 
 export function addCompletion(program: Command): void {
   program

@@ -11,9 +11,9 @@ import {
   settingsOfUnit,
 } from "@patina/provisioning";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { outputOption } from "../options/output-option.js";
-import { type OutputFormat, print } from "../output.js";
+import { pc } from "../colours.ts";
+import { outputOption } from "../options/output-option.ts";
+import { type OutputFormat, print } from "../output.ts";
 
 /** The exit status for a failed check. An agent with an invalid configuration exits with the same status. */
 export const EXIT_CONFIG = 78;

@@ -7,9 +7,9 @@ import { AppError, EXIT, printable } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
 import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { collect, type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "../options/options.js";
-import { counted, note, print, renderTable } from "../output.js";
+import { pc } from "../colours.ts";
+import { collect, type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "../options/options.ts";
+import { counted, note, print, renderTable } from "../output.ts";
 
 interface CompareFlags extends CommonOptions {
   readonly region?: string;

@@ -5,9 +5,9 @@
  */
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
-import { readContexts, writeContexts } from "../contexts/contexts.js";
-import { outputOption } from "../options/output-option.js";
-import { note, type OutputFormat, print, renderTable } from "../output.js";
+import { readContexts, writeContexts } from "../contexts/contexts.ts";
+import { outputOption } from "../options/output-option.ts";
+import { note, type OutputFormat, print, renderTable } from "../output.ts";
 
 export function addContext(program: Command): void {
   const context = program

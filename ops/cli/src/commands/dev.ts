@@ -11,15 +11,15 @@ import { API } from "@patina/contract";
 import { DEFAULT_DIR, findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
 import { systemNow, writeDurably } from "@patina/system";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { DEFAULT_SHAPE, type Layout } from "../dev/layout.js";
-import { LocalFleet } from "../dev/local-fleet.js";
-import { onCtrlC } from "../operations/interruption.js";
-import { note, printText, renderTable, seconds } from "../output.js";
-import { Loader, startJobs } from "../workload/loader.js";
-import { replay } from "../workload/replay.js";
-import { SAMPLE, sampleFleet } from "../workload/sample.js";
-import { readTrace, type TraceEvent } from "../workload/trace.js";
+import { pc } from "../colours.ts";
+import { DEFAULT_SHAPE, type Layout } from "../dev/layout.ts";
+import { LocalFleet } from "../dev/local-fleet.ts";
+import { onCtrlC } from "../operations/interruption.ts";
+import { note, printText, renderTable, seconds } from "../output.ts";
+import { Loader, startJobs } from "../workload/loader.ts";
+import { replay } from "../workload/replay.ts";
+import { SAMPLE, sampleFleet } from "../workload/sample.ts";
+import { readTrace, type TraceEvent } from "../workload/trace.ts";
 
 interface DevFlags {
   readonly dir: string;

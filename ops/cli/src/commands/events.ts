@@ -7,12 +7,12 @@ import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
 import { pendingText, whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
-import { pc } from "../colours.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
-import { globalOption } from "../options/region-option.js";
-import { TIME_HELP, parseTimeForApi } from "../options/typed-times.js";
-import { note, print, renderTable } from "../output.js";
-import { pendingRestoreAt } from "../steps/pending-restore.js";
+import { pc } from "../colours.ts";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.ts";
+import { globalOption } from "../options/region-option.ts";
+import { TIME_HELP, parseTimeForApi } from "../options/typed-times.ts";
+import { note, print, renderTable } from "../output.ts";
+import { pendingRestoreAt } from "../steps/pending-restore.ts";
 
 type Event = Answer<typeof API.listEvents>["events"][number] & { readonly cluster: string };
 

@@ -10,13 +10,13 @@ import { API } from "@patina/contract";
 import type { FleetAgent } from "@patina/operator";
 import { FleetDir } from "@patina/provisioning";
 import { expect, onTestFinished, test } from "vitest";
-import { queryHistoryWithFallback } from "../steps/ask-journals.js";
-import { drainAndWaitIfAsked } from "../steps/draining.js";
-import { probeAgentState } from "./status/agents.js";
-import { gatherClusterStatus } from "./status/cluster.js";
-import { gatherFleetStatus } from "./status/fleet.js";
-import { findHostToRemove } from "./workers/host-to-remove.js";
-import { assertStopped } from "./workers/remove.js";
+import { queryHistoryWithFallback } from "../steps/ask-journals.ts";
+import { drainAndWaitIfAsked } from "../steps/draining.ts";
+import { probeAgentState } from "./status/agents.ts";
+import { gatherClusterStatus } from "./status/cluster.ts";
+import { gatherFleetStatus } from "./status/fleet.ts";
+import { findHostToRemove } from "./workers/host-to-remove.ts";
+import { assertStopped } from "./workers/remove.ts";
 
 const READY = {
   ready: true,

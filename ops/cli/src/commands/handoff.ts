@@ -7,11 +7,11 @@ import { AppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { withAuditLogging } from "../operations/operation.js";
-import { type CommonOptions, loadFleet, withCommon } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
-import { askEach } from "../steps/ask-each.js";
+import { pc } from "../colours.ts";
+import { withAuditLogging } from "../operations/operation.ts";
+import { type CommonOptions, loadFleet, withCommon } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
+import { askEach } from "../steps/ask-each.ts";
 
 interface RowFlags extends CommonOptions {
   readonly region: string;

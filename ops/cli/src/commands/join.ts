@@ -43,13 +43,13 @@ import {
 } from "@patina/provisioning";
 import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
-import { parseDurationOption } from "../options/options.js";
-import { type PortFlags, portsFrom, withPorts } from "../options/port-options.js";
-import { note } from "../output.js";
-import { registrarTroubles } from "../steps/registrar-start.js";
-import { keepAgentRunning } from "./agent.js";
-import { EXIT_CONFIG, findingsText } from "./config.js";
-import { checkRegisterFlags } from "./register.js";
+import { parseDurationOption } from "../options/options.ts";
+import { type PortFlags, portsFrom, withPorts } from "../options/port-options.ts";
+import { note } from "../output.ts";
+import { registrarTroubles } from "../steps/registrar-start.ts";
+import { keepAgentRunning } from "./agent.ts";
+import { EXIT_CONFIG, findingsText } from "./config.ts";
+import { checkRegisterFlags } from "./register.ts";
 
 interface JoinFlags extends PortFlags {
   readonly etc: string;

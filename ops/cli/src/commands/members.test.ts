@@ -1,6 +1,6 @@
 /** How `members evict` selects a member by its worker name or node id. */
 import { expect, test } from "vitest";
-import { findMember } from "./members.js";
+import { findMember } from "./members.ts";
 
 const WORKERS = [
   { worker: "web", node: "aa11" },

@@ -7,10 +7,10 @@ import { AppError, messageOf, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
+import { pc } from "../colours.ts";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.ts";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
 
 type MembersDocument = Answer<typeof API.listMembers>;
 

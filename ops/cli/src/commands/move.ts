@@ -7,13 +7,13 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
-import { CommandAuditEvent } from "../operations/operation.js";
-import { type CommonOptions, loadFleet, withCommon } from "../options/options.js";
-import { note, print } from "../output.js";
-import { assertLossesConfirmed, localAppsAt, LOSING_LOCAL_APPS, lossesOfDeparture } from "../steps/local-app-losses.js";
-import { movesText } from "../steps/moves-text.js";
+import { pc } from "../colours.ts";
+import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.ts";
+import { CommandAuditEvent } from "../operations/operation.ts";
+import { type CommonOptions, loadFleet, withCommon } from "../options/options.ts";
+import { note, print } from "../output.ts";
+import { assertLossesConfirmed, localAppsAt, LOSING_LOCAL_APPS, lossesOfDeparture } from "../steps/local-app-losses.ts";
+import { movesText } from "../steps/moves-text.ts";
 
 interface MoveFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly to?: string;

@@ -13,16 +13,16 @@ import { AppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { agentsOf, type Fleet, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
+import { pc } from "../colours.ts";
 import {
   withDestructiveOptions,
   type DestructiveFlags,
   confirmUnlessDryRun,
   dryRunUnlessYes,
-} from "../operations/destructive.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
-import { askEach } from "../steps/ask-each.js";
+} from "../operations/destructive.ts";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
+import { askEach } from "../steps/ask-each.ts";
 
 interface QuarantineFlags extends CommonOptions {
   readonly region?: string;

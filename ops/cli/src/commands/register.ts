@@ -14,10 +14,10 @@ import {
   type Worker,
 } from "@patina/registrar";
 import { Command, Option } from "commander";
-import { configDir } from "../contexts/contexts.js";
-import { localAgent } from "../contexts/local-agent.js";
-import { onCtrlC } from "../operations/interruption.js";
-import { note } from "../output.js";
+import { configDir } from "../contexts/contexts.ts";
+import { localAgent } from "../contexts/local-agent.ts";
+import { onCtrlC } from "../operations/interruption.ts";
+import { note } from "../output.ts";
 
 type RegisterFlags = WorkerFlags & KubernetesFlags & { readonly kubernetes?: string };
 

@@ -13,9 +13,9 @@ import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../operations/destructive.js";
-import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
+import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../operations/destructive.ts";
+import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
 import {
   chosenToKeep,
   issuedLines,
@@ -23,11 +23,11 @@ import {
   takeOverTokens,
   tokenPlan,
   tokensRevokedWith,
-} from "../steps/issued-tokens.js";
-import { findHost } from "../steps/resolve-host.js";
-import { revokeCredential, type Revoked, revokedText, revokeHost } from "../steps/revoking.js";
-import { WorkerHostIndex } from "../steps/worker-host-index.js";
-import { revokeToken } from "./token.js";
+} from "../steps/issued-tokens.ts";
+import { findHost } from "../steps/resolve-host.ts";
+import { revokeCredential, type Revoked, revokedText, revokeHost } from "../steps/revoking.ts";
+import { WorkerHostIndex } from "../steps/worker-host-index.ts";
+import { revokeToken } from "./token.ts";
 
 type Flags = ClusterOptions & DestructiveFlags;
 type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };

@@ -20,12 +20,12 @@ import {
   type Source,
 } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
-import { withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
-import { withAuditLogging, CommandAuditEvent } from "../operations/operation.js";
-import { collect, type CommonOptions, loadFleet, withCommon } from "../options/options.js";
-import { globalOption } from "../options/region-option.js";
-import { parseTimeToMs } from "../options/typed-times.js";
-import { counted, note, print, renderTable } from "../output.js";
+import { withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.ts";
+import { withAuditLogging, CommandAuditEvent } from "../operations/operation.ts";
+import { collect, type CommonOptions, loadFleet, withCommon } from "../options/options.ts";
+import { globalOption } from "../options/region-option.ts";
+import { parseTimeToMs } from "../options/typed-times.ts";
+import { counted, note, print, renderTable } from "../output.ts";
 import {
   differenceText,
   eventOutcomeOfRewrite,
@@ -33,7 +33,7 @@ import {
   type RewriteFlags,
   rewriteOptions,
   withRewriting,
-} from "../steps/rewriting.js";
+} from "../steps/rewriting.ts";
 
 const REGION = ["--region <region>", "the region whose saved rows to use"] as const;
 

@@ -1,6 +1,6 @@
 /** What a support bundle must not contain. */
 import { expect, test } from "vitest";
-import { withoutSecrets } from "./support.js";
+import { withoutSecrets } from "./support.ts";
 
 test("passwords and keys are removed from a URL", () => {
   expect(withoutSecrets("s3://b?endpoint=http://me:pw@host&secret_key=pw&region=r")).toBe(

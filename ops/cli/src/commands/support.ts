@@ -10,8 +10,8 @@ import { AppError, messageOf } from "@patina/base";
 import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
-import { counted, print } from "../output.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.ts";
+import { counted, print } from "../output.ts";
 
 const TIMEOUT_MS = 5000;
 const BASIC_PATHS = ["/readyz", "/metrics"];

@@ -6,10 +6,10 @@
 import { type Answer, API } from "@patina/contract";
 import { routersOf } from "@patina/operator";
 import { type Command, Argument } from "commander";
-import { withAuditLogging } from "../operations/operation.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
-import { askEach } from "../steps/ask-each.js";
+import { withAuditLogging } from "../operations/operation.ts";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
+import { askEach } from "../steps/ask-each.ts";
 
 type Switches = Answer<typeof API.getSwitches>;
 

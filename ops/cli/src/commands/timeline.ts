@@ -12,12 +12,12 @@ import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpo
 import { whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
-import { TIME_HELP, parseTimeForApi } from "../options/typed-times.js";
-import { note, print, renderTable } from "../output.js";
-import { queryHistoryWithFallback } from "../steps/ask-journals.js";
-import { limitUpTo, outcomeText, withoutMilliseconds } from "./events.js";
+import { pc } from "../colours.ts";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.ts";
+import { TIME_HELP, parseTimeForApi } from "../options/typed-times.ts";
+import { note, print, renderTable } from "../output.ts";
+import { queryHistoryWithFallback } from "../steps/ask-journals.ts";
+import { limitUpTo, outcomeText, withoutMilliseconds } from "./events.ts";
 
 interface Flags extends CommonOptions {
   readonly region?: string;

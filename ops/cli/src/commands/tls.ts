@@ -31,10 +31,10 @@ import {
 } from "@patina/security";
 import { newKey, systemNow, writeSecret } from "@patina/system";
 import { Argument, type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { outputOption } from "../options/output-option.js";
-import { globalOption } from "../options/region-option.js";
-import { note, type OutputFormat, print, renderTable } from "../output.js";
+import { pc } from "../colours.ts";
+import { outputOption } from "../options/output-option.ts";
+import { globalOption } from "../options/region-option.ts";
+import { note, type OutputFormat, print, renderTable } from "../output.ts";
 
 /**
  * Client certificates expire sooner than member certificates. Agents keep no list of them, so a forgotten one would

@@ -11,14 +11,14 @@ import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/
 import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.js";
-import { withAuditLogging } from "../operations/operation.js";
-import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.js";
-import { note, print, renderTable } from "../output.js";
-import { askEach } from "../steps/ask-each.js";
-import { extendToken, tokenPlan } from "../steps/issued-tokens.js";
-import { revokeAtEach, revokedText } from "../steps/revoking.js";
+import { pc } from "../colours.ts";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.ts";
+import { withAuditLogging } from "../operations/operation.ts";
+import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.ts";
+import { note, print, renderTable } from "../output.ts";
+import { askEach } from "../steps/ask-each.ts";
+import { extendToken, tokenPlan } from "../steps/issued-tokens.ts";
+import { revokeAtEach, revokedText } from "../steps/revoking.ts";
 
 type TokenDocument = Answer<typeof API.createToken>;
 

@@ -17,13 +17,13 @@ import { digestsOf, findRegionAgent, findRouter, doAllDigestsMatch, waitUntilCon
 import { restoreCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { storeOwnershipEvidence } from "../contexts/claimant.js";
-import { DEFAULT_SHAPE } from "../dev/layout.js";
-import { LocalFleet } from "../dev/local-fleet.js";
-import { printText, seconds } from "../output.js";
-import { Loader, startJobs } from "../workload/loader.js";
-import { sampleFleet } from "../workload/sample.js";
+import { pc } from "../colours.ts";
+import { storeOwnershipEvidence } from "../contexts/claimant.ts";
+import { DEFAULT_SHAPE } from "../dev/layout.ts";
+import { LocalFleet } from "../dev/local-fleet.ts";
+import { printText, seconds } from "../output.ts";
+import { Loader, startJobs } from "../workload/loader.ts";
+import { sampleFleet } from "../workload/sample.ts";
 
 const MACHINES = 1200;
 const SETTLE_WITHIN_MS = 60_000;

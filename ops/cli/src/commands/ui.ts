@@ -14,8 +14,8 @@ import type { Command } from "commander";
 import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 import { timingSafeEqual } from "hono/utils/buffer";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.js";
-import { note } from "../output.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../options/options.ts";
+import { note } from "../output.ts";
 
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;

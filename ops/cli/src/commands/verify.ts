@@ -35,13 +35,13 @@ import {
   wholeFleetTargets,
 } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "../options/options.js";
-import { globalOption } from "../options/region-option.js";
-import { note, print, renderTable } from "../output.js";
-import { staleIndexHints } from "../steps/ghosts.js";
-import { movesText } from "../steps/moves-text.js";
-import { WorkerHostIndex } from "../steps/worker-host-index.js";
+import { pc } from "../colours.ts";
+import { type CommonOptions, loadFleet, parseSecondsOption, withCommon } from "../options/options.ts";
+import { globalOption } from "../options/region-option.ts";
+import { note, print, renderTable } from "../output.ts";
+import { staleIndexHints } from "../steps/ghosts.ts";
+import { movesText } from "../steps/moves-text.ts";
+import { WorkerHostIndex } from "../steps/worker-host-index.ts";
 
 /** The default for `--within`. It exceeds the time for which a region delays removing an app from the index. */
 const SETTLE_S = 8;

@@ -13,7 +13,7 @@
  *
  * Every command has a `-` key, so looking up "$at WORD -" also tests whether WORD is a subcommand.
  */
-import type { Words } from "./words.js";
+import type { Words } from "./words.ts";
 
 export const SCRIPTS = { bash, zsh, fish } as const;
 

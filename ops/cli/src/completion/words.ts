@@ -3,7 +3,7 @@
  * each position of the command line, and `scripts.ts` embeds it in the completion scripts.
  */
 import type { Command, Option } from "commander";
-import { commandsIn, visibleSubcommandsOf, pathOf } from "../help/command-tree.js";
+import { commandsIn, visibleSubcommandsOf, pathOf } from "../help/command-tree.ts";
 
 /**
  * The completions for each position. A key is a command's path followed by one more word:

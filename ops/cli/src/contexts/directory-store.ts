@@ -9,8 +9,8 @@ import type { StoreLocation } from "@patina/backup";
 import { AppError } from "@patina/base";
 import { type Fleet, isSameStore, placeOfStore } from "@patina/operator";
 import { readJsonFile } from "@patina/system";
-import { isAnyClusterDown } from "./fallback-stores.js";
-import { openMatchingFleetDir } from "./fleet-dir.js";
+import { isAnyClusterDown } from "./fallback-stores.ts";
+import { openMatchingFleetDir } from "./fleet-dir.ts";
 
 export interface DirectoryStores extends Pick<Fleet, "ownStores"> {
   readonly shared: StoreLocation | undefined;
@@ -52,7 +52,7 @@ export async function savedVariablesFor(
   stores: readonly string[],
   fleet: string | undefined,
 ): Promise<{ shared: string | undefined; variables: Readonly<Record<string, string>> } | undefined> {
-  const { FleetDir } = await import("./provisioning.js");
+  const { FleetDir } = await import("./provisioning.ts");
   for (const dir of directoriesWithOwnStores(fleet).map((path) => new FleetDir(path))) {
     if (dir.isNew) continue;
     const { checkpoints: shared, own_stores: own = {} } = dir.read();
@@ -80,7 +80,7 @@ export function usesSavedCredentials(): boolean {
 }
 
 export async function fleetInDirectory(dir: string): Promise<Fleet> {
-  const { FleetDir } = await import("./provisioning.js");
+  const { FleetDir } = await import("./provisioning.ts");
   return new FleetDir(dir).agents({ withCredentials: usesSavedCredentials() });
 }
 

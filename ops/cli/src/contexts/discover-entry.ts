@@ -8,9 +8,9 @@ import { expectName, PatinaClient, reachThrough } from "@patina/api/client";
 import { asAppError, messageOf, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { rememberClusterOfUrl } from "@patina/operator";
-import { type Cluster, clusterAt, nodeAt } from "./discover-cluster.js";
-import { bindTokenForDiscovery } from "./token-cluster.js";
-import { fetchCertHostNames } from "./tunnel-names.js";
+import { type Cluster, clusterAt, nodeAt } from "./discover-cluster.ts";
+import { bindTokenForDiscovery } from "./token-cluster.ts";
+import { fetchCertHostNames } from "./tunnel-names.ts";
 
 /**
  * Queries the URL that the user gave. Behind a tunnel or a published port, the address that the agent advertises is

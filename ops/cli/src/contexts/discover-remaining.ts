@@ -6,8 +6,8 @@
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, rememberClusterOfUrl } from "@patina/operator";
-import { type Cluster, findCluster, rememberedAgentsIn } from "./discover-cluster.js";
-import { locateMissingMembers } from "./discover-unheard.js";
+import { type Cluster, findCluster, rememberedAgentsIn } from "./discover-cluster.ts";
+import { locateMissingMembers } from "./discover-unheard.ts";
 
 /** `queriedClusters` are not asked again. The list may be empty if the agent that the user named is down. */
 export async function discoverRemaining(

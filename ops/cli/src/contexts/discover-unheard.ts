@@ -5,8 +5,8 @@
  */
 import { printable } from "@patina/base";
 import { type FleetAgent, mapLimited } from "@patina/operator";
-import { note } from "../output.js";
-import { type Cluster, nodeAt } from "./discover-cluster.js";
+import { note } from "../output.ts";
+import { type Cluster, nodeAt } from "./discover-cluster.ts";
 
 /**
  * Adds each unheard member to `up` if some address responds with its node id, or to `down` if its remembered address

@@ -22,12 +22,12 @@ import {
   useCaller,
   useOnlySockets,
 } from "@patina/operator";
-import { note } from "../output.js";
-import { ASKED_MAX, type Cluster, clusterAt, findCluster, rememberedAgentsIn, TIMEOUT_MS } from "./discover-cluster.js";
-import { clusterAtGivenUrl, routeEntryAgentVia } from "./discover-entry.js";
-import { discoverRemaining } from "./discover-remaining.js";
-import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-fleets.js";
-import { bindTokenForDiscovery, type EntryCluster } from "./token-cluster.js";
+import { note } from "../output.ts";
+import { ASKED_MAX, type Cluster, clusterAt, findCluster, rememberedAgentsIn, TIMEOUT_MS } from "./discover-cluster.ts";
+import { clusterAtGivenUrl, routeEntryAgentVia } from "./discover-entry.ts";
+import { discoverRemaining } from "./discover-remaining.ts";
+import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-fleets.ts";
+import { bindTokenForDiscovery, type EntryCluster } from "./token-cluster.ts";
 
 /** The timeout if no fleet is remembered. There is then no other agent to try, so a busy agent gets more time. */
 const ONLY_AGENT_TIMEOUT_MS = 10_000;

@@ -10,7 +10,7 @@ import type { FleetDir } from "@patina/provisioning";
  * URLs, because staging and production often use the same names.
  */
 export async function openMatchingFleetDir({ regions, global }: Fleet, dir: string): Promise<FleetDir | undefined> {
-  const { apiOf, FleetDir: Directory } = await import("./provisioning.js");
+  const { apiOf, FleetDir: Directory } = await import("./provisioning.ts");
   const found = new Directory(dir);
   if (found.isNew) return undefined;
   const apis = new Set([...Object.values(regions).flat(), ...global].map(({ api }) => api));

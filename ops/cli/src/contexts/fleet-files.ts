@@ -9,8 +9,8 @@ import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Fleet, isSameStore, readFleet } from "@patina/operator";
 import { readJsonFile } from "@patina/system";
-import { type DirectoryStores, fleetInDirectory, hasOwnStores, storesInDirectory } from "./directory-store.js";
-import { withFallbackStore } from "./fallback-stores.js";
+import { type DirectoryStores, fleetInDirectory, hasOwnStores, storesInDirectory } from "./directory-store.ts";
+import { withFallbackStore } from "./fallback-stores.ts";
 
 /**
  * Reads a file that lists the agents, or the fleet directory that `patina fleet init` created. Without `path`, reads

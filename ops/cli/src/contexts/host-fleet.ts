@@ -5,9 +5,9 @@
  */
 import { AppError, asAppError } from "@patina/base";
 import { entryAgentsOf, type Fleet, GLOBAL_CLUSTER, noFleetAt, rememberEntryAgent } from "@patina/operator";
-import { note } from "../output.js";
-import { discoverThroughSockets } from "./discover.js";
-import { isAgentHost, localSockets } from "./local-agent.js";
+import { note } from "../output.ts";
+import { discoverThroughSockets } from "./discover.ts";
+import { isAgentHost, localSockets } from "./local-agent.ts";
 
 const CHECK_AGENT =
   "To read through this host's agent, run the command as root, and check that the agent is running: `systemctl status 'patina-*'`.";

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { rememberedFleet } from "./remembered-fleets.js";
+import { rememberedFleet } from "./remembered-fleets.ts";
 
 /** The text of each file, by its path in the user's configuration directory. */
 const files = JSON.parse(readFileSync(new URL("../testing/467b11b62.json", import.meta.url), "utf8")) as Readonly<

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type Fleet, readFleet } from "@patina/operator";
 import { writePublic } from "@patina/system";
-import { configDir } from "./contexts.js";
+import { configDir } from "./contexts.ts";
 
 export function rememberedFleet(api: string): Fleet | undefined {
   try {

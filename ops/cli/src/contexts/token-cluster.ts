@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { isUnreachable, limitDefaultToken, wouldUseDefaultToken } from "@patina/operator";
-import { note } from "../output.js";
+import { note } from "../output.ts";
 
 export interface EntryCluster {
   readonly name: string;

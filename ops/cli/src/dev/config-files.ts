@@ -9,7 +9,7 @@ import { must } from "@patina/base";
 import { featureSections, memberPathsIn } from "@patina/provisioning";
 import { makeDirectoryDurably, writeDurably } from "@patina/system";
 import { stringify } from "smol-toml";
-import type { FleetShape, Layout, PlacedAgent } from "./layout.js";
+import type { FleetShape, Layout, PlacedAgent } from "./layout.ts";
 
 const DNS_DOMAIN = "patina.internal";
 const LOCATIONS: Readonly<Record<string, object>> = {

@@ -2,9 +2,9 @@
 import { request } from "node:http";
 import { PatinaClient, type Port } from "@patina/api";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { serveControl } from "./control-api.js";
-import { DEFAULT_SHAPE, layoutOf } from "./layout.js";
-import { Supervisor } from "./supervisor.js";
+import { serveControl } from "./control-api.ts";
+import { DEFAULT_SHAPE, layoutOf } from "./layout.ts";
+import { Supervisor } from "./supervisor.ts";
 
 const STOP = "/clusters/iad/stop";
 

@@ -6,7 +6,7 @@ import { originOrHostProblem, isSafeName, type Port, problemResponse, serveApi }
 import { AppError } from "@patina/base";
 import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { Hono } from "hono";
-import type { Supervisor } from "./supervisor.js";
+import type { Supervisor } from "./supervisor.ts";
 
 export async function serveControl(supervisor: Supervisor, fleet: Fleet, port: number): Promise<Port> {
   const app = new Hono();

@@ -15,7 +15,7 @@ import {
   openAuthorityDir,
 } from "@patina/provisioning";
 import { writePublic } from "@patina/system";
-import type { Layout } from "./layout.js";
+import type { Layout } from "./layout.ts";
 
 const LOCAL_HOSTS = ["localhost", "127.0.0.1"];
 

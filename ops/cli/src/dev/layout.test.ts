@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
-import { writeLayout } from "./config-files.js";
-import { layoutOf } from "./layout.js";
+import { writeLayout } from "./config-files.ts";
+import { layoutOf } from "./layout.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-layout-"));
 afterAll(() => rmSync(dir, { recursive: true }));

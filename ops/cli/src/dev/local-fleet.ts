@@ -6,11 +6,11 @@
 import { AppError } from "@patina/base";
 import type { Port } from "@patina/api";
 import { listenError } from "@patina/system";
-import { writeLayout } from "./config-files.js";
-import { serveControl } from "./control-api.js";
-import { secureFleet } from "./fleet-security.js";
-import { type FleetShape, type Layout, layoutOf } from "./layout.js";
-import { Supervisor } from "./supervisor.js";
+import { writeLayout } from "./config-files.ts";
+import { serveControl } from "./control-api.ts";
+import { secureFleet } from "./fleet-security.ts";
+import { type FleetShape, type Layout, layoutOf } from "./layout.ts";
+import { Supervisor } from "./supervisor.ts";
 
 export class LocalFleet {
   readonly layout: Layout;

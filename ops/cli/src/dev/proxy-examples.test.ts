@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { DEFAULT_SHAPE, layoutOf } from "./layout.js";
+import { DEFAULT_SHAPE, layoutOf } from "./layout.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../../../..", import.meta.url));
 const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };

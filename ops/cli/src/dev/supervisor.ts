@@ -9,7 +9,7 @@ import { AppError, messageOf, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { PROGRAMS } from "@patina/provisioning";
 import { YOUNG_HEAP_FLAG } from "@patina/system";
-import type { Layout, PlacedAgent } from "./layout.js";
+import type { Layout, PlacedAgent } from "./layout.ts";
 
 const RESTART_AFTER_MS = 1000;
 const READY_WITHIN_MS = 60_000;

@@ -1,9 +1,9 @@
 /** Every command's help has examples, and the real parser accepts each of them. */
 import type { Command } from "commander";
 import { expect, test } from "vitest";
-import { programFor } from "../program.js";
-import { parsed, wordsIn } from "../testing/idle-program.js";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
+import { programFor } from "../program.ts";
+import { parsed, wordsIn } from "../testing/idle-program.ts";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
 
 function listedBelow(command: Command): Command[] {
   return [command, ...visibleSubcommandsOf(command).flatMap(listedBelow)];

@@ -4,7 +4,7 @@
  * `FIRST_STEPS` instead.
  */
 import type { Command } from "commander";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
 
 const FIRST_STEPS = `patina dev
 patina status

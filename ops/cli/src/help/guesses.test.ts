@@ -1,8 +1,8 @@
 /** A guessed command leads to the real one. */
 import { expect, test } from "vitest";
-import { programFor } from "../program.js";
-import { parsed } from "../testing/idle-program.js";
-import { expandShorthands } from "./guesses.js";
+import { programFor } from "../program.ts";
+import { parsed } from "../testing/idle-program.ts";
+import { expandShorthands } from "./guesses.ts";
 
 async function answerTo(line: string): Promise<string> {
   let said = "";

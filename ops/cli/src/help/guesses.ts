@@ -4,7 +4,7 @@
  * suggested.
  */
 import type { Command } from "commander";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.js";
+import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
 
 /** For each real command, the words that users of other programs are likely to try. */
 const GUESSES: Readonly<Record<string, string>> = {

@@ -1,7 +1,7 @@
 /** Suggested commands reach the same fleet, and survive the shell. */
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { addFleetFlag, shellQuoteSql } from "./suggestions.js";
+import { addFleetFlag, shellQuoteSql } from "./suggestions.ts";
 
 test.each([
   ["patina status", {}, "patina status --fleet 'my fleet'"],

@@ -4,7 +4,7 @@
  * different fleet.
  */
 import { shellWord } from "@patina/health";
-import type { CommonOptions } from "../options/options.js";
+import type { CommonOptions } from "../options/options.ts";
 
 /** The suggested commands that take `--fleet` and `--addr`. Others work on files, or on the host that runs them. */
 const ON_FLEET =

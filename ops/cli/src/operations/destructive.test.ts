@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { expect, test } from "vitest";
-import { programFor } from "../program.js";
+import { programFor } from "../program.ts";
 
 /** The test that runs each destructive command on a fleet. */
 const TABLE = new URL("../../../e2e/src/commands/destructive.slow.test.ts", import.meta.url);

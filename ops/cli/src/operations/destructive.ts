@@ -9,11 +9,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
-import { pc, withColours } from "../colours.js";
-import { note, type OutputFormat, printJson } from "../output.js";
-import { setInterruptMessage } from "./interruption.js";
-import { type OperationFlags, withAuditLogging } from "./operation.js";
-import { targetFleetLine } from "./target-fleet.js";
+import { pc, withColours } from "../colours.ts";
+import { note, type OutputFormat, printJson } from "../output.ts";
+import { setInterruptMessage } from "./interruption.ts";
+import { type OperationFlags, withAuditLogging } from "./operation.ts";
+import { targetFleetLine } from "./target-fleet.ts";
 
 const COUNTDOWN_SECONDS = 10;
 

@@ -1,6 +1,6 @@
 /** Ctrl-C, which npm sends a second time. Without a listener, the signal ends the process at once. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { onCtrlC } from "./interruption.js";
+import { onCtrlC } from "./interruption.ts";
 
 test("the signal that npm repeats is ignored, and a later Ctrl-C is not", () => {
   vi.useFakeTimers();

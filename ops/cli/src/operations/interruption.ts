@@ -4,7 +4,7 @@
  * Ctrl-C exits immediately.
  */
 import { messageOf } from "@patina/base";
-import { note } from "../output.js";
+import { note } from "../output.ts";
 
 /**
  * Signals within this time count as one. Under `npm start` and `npx`, each Ctrl-C arrives twice: from the terminal and

@@ -11,9 +11,9 @@ import { API, type ReportedAction } from "@patina/contract";
 import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { note } from "../output.js";
-import { setInterruptMessage } from "./interruption.js";
+import { pc } from "../colours.ts";
+import { note } from "../output.ts";
+import { setInterruptMessage } from "./interruption.ts";
 
 /** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;

@@ -4,7 +4,7 @@
  * name of its own, so it is identified by its path, context or URL.
  */
 import { must } from "@patina/base";
-import { pc } from "../colours.js";
+import { pc } from "../colours.ts";
 
 let target: string | undefined;
 

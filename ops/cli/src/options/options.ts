@@ -15,13 +15,13 @@ import {
   useCaller,
 } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { selectedContext } from "../contexts/contexts.js";
-import { discoverFleet } from "../contexts/discover.js";
-import { fleetInFiles, findStoreBesideCerts, withStoreKeyAndFallback } from "../contexts/fleet-files.js";
-import { bindTokenForListedFleet } from "../contexts/token-cluster.js";
-import { setTargetFleet } from "../operations/target-fleet.js";
-import { note, type OutputFormat } from "../output.js";
-import { outputOption } from "./output-option.js";
+import { selectedContext } from "../contexts/contexts.ts";
+import { discoverFleet } from "../contexts/discover.ts";
+import { fleetInFiles, findStoreBesideCerts, withStoreKeyAndFallback } from "../contexts/fleet-files.ts";
+import { bindTokenForListedFleet } from "../contexts/token-cluster.ts";
+import { setTargetFleet } from "../operations/target-fleet.ts";
+import { note, type OutputFormat } from "../output.ts";
+import { outputOption } from "./output-option.ts";
 
 export interface CommonOptions {
   readonly fleet?: string;
@@ -55,14 +55,14 @@ export function withCommon(command: Command): Command {
  */
 export async function loadFleet(options: FleetOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
-  if (found === undefined) throw (await import("../contexts/host-fleet.js")).socketsNotAllowedError();
+  if (found === undefined) throw (await import("../contexts/host-fleet.ts")).socketsNotAllowedError();
   return found;
 }
 
 /** Like `loadFleet`, but falls back to the sockets of this host's agents. Use it only for read-only commands. */
 export async function loadFleetForReading(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
-  return found ?? (await import("../contexts/host-fleet.js")).fleetOfHost();
+  return found ?? (await import("../contexts/host-fleet.ts")).fleetOfHost();
 }
 
 async function operatorsFleet(options: FleetOptions): Promise<Fleet | undefined> {
@@ -80,7 +80,7 @@ async function operatorsFleet(options: FleetOptions): Promise<Fleet | undefined>
 async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string }): Promise<Fleet | undefined> {
   const dir = options.dir ?? process.env["PATINA_FLEET_DIR"] ?? "patina-fleet";
   if (!existsSync(join(dir, "fleet.json"))) return undefined;
-  const { FleetDir } = await import("../contexts/provisioning.js");
+  const { FleetDir } = await import("../contexts/provisioning.ts");
   // A signer lets hosts join with a token, and such hosts are never added to the directory.
   if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
     note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);

@@ -1,8 +1,8 @@
 /** `--region` and `--global` name a region on every command, and a command takes only one. */
 import { expect, test } from "vitest";
-import { commandsIn, pathOf } from "../help/command-tree.js";
-import { programFor } from "../program.js";
-import { parsed, wordsIn } from "../testing/idle-program.js";
+import { commandsIn, pathOf } from "../help/command-tree.ts";
+import { programFor } from "../program.ts";
+import { parsed, wordsIn } from "../testing/idle-program.ts";
 
 test.each([
   ["region restore iad --from latest", "region restore --region iad --from latest"],

@@ -1,7 +1,7 @@
 /** Texts that other programs print, and times that could be misread. */
 import { expect, test } from "vitest";
-import { rewritePrintedTime } from "./printed-time.js";
-import { checkpointArgument, parseTimeToMs } from "./typed-times.js";
+import { rewritePrintedTime } from "./printed-time.ts";
+import { checkpointArgument, parseTimeToMs } from "./typed-times.ts";
 
 test.each([
   "Tue Dec 29 14:44:13 UTC 2026",

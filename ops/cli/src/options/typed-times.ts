@@ -6,8 +6,8 @@
 import { asAppError, type ParsedTime, readTime, TIME_FORMS } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { InvalidArgumentError } from "commander";
-import { note } from "../output.js";
-import { rewritePrintedTime } from "./printed-time.js";
+import { note } from "../output.ts";
+import { rewritePrintedTime } from "./printed-time.ts";
 
 export const TIME_HELP = "a time such as `10 minutes ago`, 14:32 or 2026-12-22T14:32Z";
 

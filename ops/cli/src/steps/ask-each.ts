@@ -5,7 +5,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS } from "@patina/base";
 import type { FleetAgent } from "@patina/operator";
-import { note } from "../output.js";
+import { note } from "../output.ts";
 
 /**
  * Returns the successful responses, each with its agent's name. A failure is reported on stderr, and sets the process's

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { PatinaClient } from "@patina/api/client";
 import type { Endpoint } from "@patina/endpoints";
 import { expect, onTestFinished, test } from "vitest";
-import { effectOnApp, effectOnLocalApp, predictDrainEffect, strandedTexts } from "./drain-effect.js";
+import { effectOnApp, effectOnLocalApp, predictDrainEffect, strandedTexts } from "./drain-effect.ts";
 
 /** Such as `iad-1:primary`. */
 function endpoint(text: string): Endpoint {

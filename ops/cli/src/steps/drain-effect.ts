@@ -11,10 +11,10 @@ import { API } from "@patina/contract";
 import { CONSUL_DOMAIN, type Endpoint, type LocalApps } from "@patina/endpoints";
 import { isUnreachable, mapLimited } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
-import { countDownOnTerminal } from "../operations/destructive.js";
-import { targetFleetLine } from "../operations/target-fleet.js";
-import { counted, note, type OutputFormat, print } from "../output.js";
+import { pc } from "../colours.ts";
+import { countDownOnTerminal } from "../operations/destructive.ts";
+import { targetFleetLine } from "../operations/target-fleet.ts";
+import { counted, note, type OutputFormat, print } from "../output.ts";
 
 export interface EffectFlags {
   readonly dryRun?: boolean;

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { findFleetAgent, type FleetAgent, rankByFitness } from "@patina/operator";
 import { expect, onTestFinished, test } from "vitest";
-import { wellConnectedAgent } from "./draining.js";
+import { wellConnectedAgent } from "./draining.ts";
 
 const STATES = {
   healthy: { cut_off: false, impaired: false },

@@ -18,9 +18,9 @@ import {
 } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../colours.js";
-import { parseDurationOption } from "../options/options.js";
-import { note } from "../output.js";
+import { pc } from "../colours.ts";
+import { parseDurationOption } from "../options/options.ts";
+import { note } from "../output.ts";
 
 export interface WaitFlags {
   readonly wait?: boolean;

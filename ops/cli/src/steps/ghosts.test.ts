@@ -1,6 +1,6 @@
 /** The hint about apps that the index still lists for a region. */
 import { expect, test } from "vitest";
-import { staleIndexHints } from "./ghosts.js";
+import { staleIndexHints } from "./ghosts.ts";
 
 test("the suggested command withdraws apps from the fleet that was checked", () => {
   const index = { apps: 2, answered: ["iad"], ghosts: ["a@iad:up", "b@iad:up"], missing: [] };

@@ -5,8 +5,8 @@
  */
 import { AppError } from "@patina/base";
 import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
-import { type FleetFlags, addFleetFlag } from "../help/suggestions.js";
-import { counted, note } from "../output.js";
+import { type FleetFlags, addFleetFlag } from "../help/suggestions.ts";
+import { counted, note } from "../output.ts";
 
 /** A region removes up to this many lost apps from the index by itself, so a restore does not warn of so few. */
 const NEVER_HELD_MAX = 10;

@@ -9,7 +9,7 @@ import { API } from "@patina/contract";
 import { type Endpoint, LocalApps } from "@patina/endpoints";
 import { localAppsCommand } from "@patina/health";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/operator";
-import type { DestructiveFlags } from "../operations/destructive.js";
+import type { DestructiveFlags } from "../operations/destructive.ts";
 
 export const LOSING_LOCAL_APPS = "continue even if a region would lack a local app";
 /** Listing can be slow, because a region may have a million apps. */

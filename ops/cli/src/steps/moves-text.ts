@@ -5,7 +5,7 @@
  */
 import { printable } from "@patina/base";
 import type { MovesFound } from "@patina/operator";
-import { pc } from "../colours.js";
+import { pc } from "../colours.ts";
 
 /** The maximum number of lines in each of the three lists. JSON output is complete. */
 const SHOWN_MAX = 10;

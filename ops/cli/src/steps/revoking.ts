@@ -16,8 +16,8 @@ import {
   mapLimited,
 } from "@patina/operator";
 import { hostId } from "@patina/security";
-import { note } from "../output.js";
-import type { Kept } from "./issued-tokens.js";
+import { note } from "../output.ts";
+import type { Kept } from "./issued-tokens.ts";
 
 const NOTIFY_TIMEOUT_MS = 3000;
 

@@ -7,10 +7,10 @@ import { EXIT } from "@patina/base";
 import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type ShownRow } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { pc } from "../colours.js";
-import { type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.js";
-import type { CommandAuditEvent } from "../operations/operation.js";
-import { counted, note, renderTable } from "../output.js";
+import { pc } from "../colours.ts";
+import { type DestructiveFlags, confirmUnlessDryRun } from "../operations/destructive.ts";
+import type { CommandAuditEvent } from "../operations/operation.ts";
+import { counted, note, renderTable } from "../output.ts";
 
 export interface RewriteFlags {
   /** A row is normally written through the host that owns it. This says what to do if that host is down. */

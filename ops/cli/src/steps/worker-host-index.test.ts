@@ -1,6 +1,6 @@
 /** How messages name the hosts of one worker, and what they advise. */
 import { expect, test } from "vitest";
-import { hostsText, WorkerHostIndex } from "./worker-host-index.js";
+import { hostsText, WorkerHostIndex } from "./worker-host-index.ts";
 
 const [OLD, NEW] = ["a".repeat(32), "b".repeat(32)];
 const NAMED = [

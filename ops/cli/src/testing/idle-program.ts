@@ -1,7 +1,7 @@
 /** The real command line without its actions: it parses and validates arguments, but does no work. */
 import type { OptionValues } from "commander";
-import { commandsIn, pathOf } from "../help/command-tree.js";
-import { programFor } from "../program.js";
+import { commandsIn, pathOf } from "../help/command-tree.ts";
+import { programFor } from "../program.ts";
 
 export interface Parsed {
   /** Such as `patina region restore`. */

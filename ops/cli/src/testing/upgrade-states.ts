@@ -1,6 +1,6 @@
 /** Builds the states from which `patina fleet upgrade` decides. Unless a test says otherwise, all is well on 0.7.0. */
-import type { PackageIdentity } from "../commands/fleet/debian-package.js";
-import type { Agent, ClusterState, HostState, Member, UnitState } from "../commands/fleet/upgrade/plan.js";
+import type { PackageIdentity } from "../commands/fleet/debian-package.ts";
+import type { Agent, ClusterState, HostState, Member, UnitState } from "../commands/fleet/upgrade/plan.ts";
 
 export function packageOf(version: string, build = version): PackageIdentity {
   return { version, architecture: "amd64", build };

@@ -6,7 +6,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { hash32, must } from "@patina/base";
 import type { Fleet } from "@patina/operator";
-import { type Instance, insertStatement, regionOfInstance } from "./instance.js";
+import { type Instance, insertStatement, regionOfInstance } from "./instance.ts";
 
 const STATEMENTS_PER_TRANSACTION = 200;
 const RETRY_AFTER_MS = 300;

@@ -4,9 +4,9 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Fleet } from "@patina/operator";
-import { insertStatement } from "./instance.js";
-import { type Job, Loader } from "./loader.js";
-import type { TraceEvent } from "./trace.js";
+import { insertStatement } from "./instance.ts";
+import { type Job, Loader } from "./loader.ts";
+import type { TraceEvent } from "./trace.ts";
 
 const TICK_MS = 50;
 

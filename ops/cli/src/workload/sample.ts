@@ -5,7 +5,7 @@
  * have no GPU.
  */
 import { hash32, Rng } from "@patina/base";
-import type { Instance } from "./instance.js";
+import type { Instance } from "./instance.ts";
 
 export const SAMPLE = { apps: 156, machines: 2400, seed: 2025 } as const;
 

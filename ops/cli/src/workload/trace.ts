@@ -5,8 +5,8 @@
  */
 import { AppError, messageOf, must } from "@patina/base";
 import { withFile } from "@patina/importer";
-import { type Instance, regionOfInstance } from "./instance.js";
-import { readRows, type Row } from "./trace-csv.js";
+import { type Instance, regionOfInstance } from "./instance.ts";
+import { readRows, type Row } from "./trace-csv.ts";
 
 export interface TraceEvent {
   /** Seconds since the start of the trace; 0 for instances that existed before. */

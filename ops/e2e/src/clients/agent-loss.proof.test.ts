@@ -22,7 +22,7 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 /** Longer than the 30 seconds for which HAProxy holds a list by default, and the retries after them. */
 const OUTAGE_MS = 40_000;

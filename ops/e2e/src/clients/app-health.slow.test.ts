@@ -5,9 +5,9 @@ import { API } from "@patina/contract";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, outputOf, PATINA, startProgram, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { runSuggested, undoAsSuggested } from "../testing/suggested.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { runSuggested, undoAsSuggested } from "../testing/suggested.ts";
+import { SOON } from "../testing/workers.ts";
 
 /** More than a registrar's report names. */
 const MACHINES = 150;

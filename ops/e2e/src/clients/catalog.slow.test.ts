@@ -1,8 +1,8 @@
 /** Consul's routes and Prometheus' targets at real agents of both tiers, while workers and regions fail. */
 import { type Fleet, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 40_000 };
 let fleet: Fleet;

@@ -4,8 +4,8 @@ import { type AddressInfo, connect as dial, createServer } from "node:net";
 import { connect, PatinaError } from "@patina/client";
 import { type Host, until, withoutTls } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { idsOf, put } from "../testing/replicas.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { idsOf, put } from "../testing/replicas.ts";
 
 const CALLERS = 16;
 const FIXED_ROWS = 500;

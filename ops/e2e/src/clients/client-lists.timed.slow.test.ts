@@ -17,8 +17,8 @@ import { authorizedFetch } from "@patina/api/client";
 import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { EXAMPLES, startExample, startExampleProxy } from "../testing/examples.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { EXAMPLES, startExample, startExampleProxy } from "../testing/examples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -28,9 +28,9 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, expect, expectTypeOf, onTestFinished, test } from "vitest";
-import { EXAMPLES } from "../testing/examples.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { checkWithClient, compileWithClient } from "../testing/installed-client.js";
+import { EXAMPLES } from "../testing/examples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { checkWithClient, compileWithClient } from "../testing/installed-client.ts";
 
 interface Tables extends Readonly<Record<string, object>> {
   readonly machines: {

@@ -7,8 +7,8 @@ import { BOUNDARY, type Entries, type Entry, readService } from "@patina/consul-
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, PATINA, type Started, startProgram, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { checkSamples, SERVICE_SAMPLES, UNCARRIED } from "../testing/consul-samples.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { checkSamples, SERVICE_SAMPLES, UNCARRIED } from "../testing/consul-samples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 type Document = Record<string, unknown>;
 type Trials = Readonly<Record<string, () => Promise<void>>>;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { type Fleet, type Host, needsRealNetwork, outputOf, runCommand } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const [PATINA, CONSUL, FORWARDER] = ["127.0.0.2", "127.0.0.3", "127.0.0.4"];
 const [APP_IP, NODE_IP, INTRANET_IP] = ["192.0.2.1", "192.0.2.2", "192.0.2.3"];

@@ -13,7 +13,7 @@ import {
   startProgram,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 30_000 };
 const NEEDS = { ...needsAll(needsRelease(LAST_RELEASE), needsPodman()), timeout: 600_000 };

@@ -6,9 +6,9 @@
 import { needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts, PACKAGED_ENGINES, seconds, succeeds, until } from "@patina/testkit";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { ContainerSite } from "../testing/container-site.js";
-import { type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.js";
-import { expectAgreement, expectOnDashboard, type Finding, SOON, VIEWS_NEED } from "../testing/shop-views.js";
+import { ContainerSite } from "../testing/container-site.ts";
+import { type Outcome, type Situation, SITUATIONS } from "../testing/container-situations.ts";
+import { expectAgreement, expectOnDashboard, type Finding, SOON, VIEWS_NEED } from "../testing/shop-views.ts";
 
 const NEEDS = needsAll(needsSystemdHosts(), VIEWS_NEED);
 const LONG = { timeout: 600_000 };

@@ -15,8 +15,8 @@ import {
   startPodman,
 } from "@patina/testkit";
 import { onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectAgreement, expectOnDashboard, ShopViews, VIEWS_NEED } from "../testing/shop-views.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectAgreement, expectOnDashboard, ShopViews, VIEWS_NEED } from "../testing/shop-views.ts";
 
 const PORT = 7001;
 const GROW_ON_ORDER = `echo -n big >index.html; /busybox httpd -p ${PORT}

@@ -18,8 +18,8 @@ import {
 } from "@patina/testkit";
 import axe from "axe-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { SOON } from "../testing/workers.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { SOON } from "../testing/workers.ts";
 
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
 const CRASH = "failing: the container exited with status 3";

@@ -4,8 +4,8 @@ import { type Answer, API, type Route } from "@patina/contract";
 import type { Endpoint, Placement } from "@patina/client";
 import { type Fleet, outputOf, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, expectTypeOf, test } from "vitest";
-import { type Asked, Documented } from "../testing/documented.js";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { type Asked, Documented } from "../testing/documented.ts";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 const WITHIN_MS = 60_000;
 const web = { path: { app: "web" } };

@@ -21,7 +21,7 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 type Proxy = (typeof PROXIES)[number];
 

@@ -21,8 +21,8 @@ import {
   until,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { Deploys, fileOn, runUnusualJob, startConsulOn, startNomadOn } from "../testing/consul-site.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { Deploys, fileOn, runUnusualJob, startConsulOn, startNomadOn } from "../testing/consul-site.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const PAGE = "integrate/consul#Migrating";
 const CHANGES = 20;

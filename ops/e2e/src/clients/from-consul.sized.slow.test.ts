@@ -19,7 +19,7 @@ import {
   withoutTls,
 } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 30_000 };
 const MASTER = "a-master-token";

@@ -7,8 +7,8 @@ import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { expectWithin, type Fleet, manualBlocks, serveBoth, startTool, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { withoutChangeOfUser } from "../testing/first-steps.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { withoutChangeOfUser } from "../testing/first-steps.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 /** All machines are on one host. iad has the first twelve ports, and fra the others. */
 const [IAD, FRA] = [12, 4];

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { needsRealNetwork } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const IDLE_BRIDGE = `link add idle0 type bridge
 link add port0 type veth peer name port1

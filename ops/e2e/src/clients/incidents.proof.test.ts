@@ -20,9 +20,9 @@ import {
 } from "@patina/testkit";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { runSuggested, undoAsSuggested } from "../testing/suggested.js";
-import { tunnelTo } from "../testing/tunnels.js";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { runSuggested, undoAsSuggested } from "../testing/suggested.ts";
+import { tunnelTo } from "../testing/tunnels.ts";
 
 const SOON = { timeout: 90_000, interval: 500 };
 const SHOWN_WITHIN_MS = 20_000;

@@ -22,9 +22,9 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startExampleProxy } from "../testing/examples.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { startGrpcCaller } from "../testing/grpc-callers.js";
+import { startExampleProxy } from "../testing/examples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { startGrpcCaller } from "../testing/grpc-callers.ts";
 
 const PORTS = [9000, 9001, 9002, 9003];
 const CANARY = { port: 9004, name: "iad-1:9004", share: 0.05 };

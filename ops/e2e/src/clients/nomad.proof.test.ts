@@ -6,8 +6,8 @@ import { must } from "@patina/base";
 import { needs, needsAll } from "@patina/base/testing";
 import { manualBlocks, needsSystemdHosts, type Runbook, type SystemdHost } from "@patina/testkit";
 import { expect, test, vi } from "vitest";
-import { type DebianSite, SETTLES_WITHIN_MS } from "../testing/debian-site.js";
-import { NOMAD_HOSTS, startNomadSite } from "../testing/nomad-site.js";
+import { type DebianSite, SETTLES_WITHIN_MS } from "../testing/debian-site.ts";
+import { NOMAD_HOSTS, startNomadSite } from "../testing/nomad-site.ts";
 
 const NEEDS = needsAll(needs("nomad", "minio", "dpkg-shlibdeps"), needsSystemdHosts());
 const PAGE = "integrate/nomad";

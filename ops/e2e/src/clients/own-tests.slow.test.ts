@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { CHECKOUT, manualBlocks, outputOf, runCommand } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { EXAMPLES } from "../testing/examples.js";
+import { EXAMPLES } from "../testing/examples.ts";
 
 test("a user's test runs against one agent with the user's schema", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-project-"));

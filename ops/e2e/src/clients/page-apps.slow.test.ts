@@ -4,8 +4,8 @@ import { API } from "@patina/contract";
 import { type Fleet, startBrowser, withoutTls } from "@patina/testkit";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { SOON } from "../testing/workers.ts";
 
 const SETTINGS = {
   "api.anonymous": "read",

@@ -10,7 +10,7 @@ import { CHECKOUT, type Fleet, PATINA, startBrowser, startProgram, withoutTls } 
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 60_000, interval: 200 };
 const OTHER_APPS = 155;

@@ -9,8 +9,8 @@ import { freePorts } from "@patina/security/testing";
 import { type Fleet, outputOf, PATINA, startBrowser, startProgram, withoutTls } from "@patina/testkit";
 import axe from "axe-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { SOON } from "../testing/workers.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { SOON } from "../testing/workers.ts";
 
 const PICTURES = process.env["PATINA_SCREENSHOTS"];
 const CELLS_OFF_SCREEN = `[...document.querySelectorAll(".machines td, .apps li")]

@@ -22,8 +22,8 @@ import {
 } from "@patina/testkit";
 import Consul from "consul";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { EXAMPLES } from "../testing/examples.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { EXAMPLES } from "../testing/examples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"];
 const machines = HOSTS.map((host) => createServer((_request, response) => response.end(host)));

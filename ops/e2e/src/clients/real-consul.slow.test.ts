@@ -5,8 +5,8 @@ import { missingPrograms, needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, PATINA, type Started, startConsul, startProgram, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startHealthPages } from "../testing/health-pages.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startHealthPages } from "../testing/health-pages.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 30_000 };
 const ttl = (Status: string): object => ({ TTL: "30m", Status });

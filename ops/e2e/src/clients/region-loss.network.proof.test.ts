@@ -17,7 +17,7 @@ import {
   until,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.js";
+import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.ts";
 
 const PORTS = Array.from({ length: 10 }, (_, n) => 9000 + n);
 /** A later answer is a failure. */

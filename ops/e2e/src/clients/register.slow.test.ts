@@ -17,10 +17,10 @@ import {
 } from "@patina/testkit";
 import Consul from "consul";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.js";
-import { listenToLeases, type SentLease } from "../testing/leases.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { checkpointOf } from "../testing/undoing.js";
+import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.ts";
+import { listenToLeases, type SentLease } from "../testing/leases.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { checkpointOf } from "../testing/undoing.ts";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
 const SOON = { timeout: 25_000 };

@@ -1,8 +1,8 @@
 /** The hosts' resolver is out for two minutes, under steady requests through the guide's HAProxy. The workers are known by their names. */
 import { Fleet, needsRealNetwork, proxyConfig, startTool, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startRegistrar, startWebServer, untilRow } from "../testing/checked-service.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { startRegistrar, startWebServer, untilRow } from "../testing/checked-service.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const OUT_FOR_MS = 120_000;
 /** Covers the first lookups after the outage. */

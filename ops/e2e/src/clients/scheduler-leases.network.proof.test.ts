@@ -11,10 +11,10 @@ import {
   outputOf,
 } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
-import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { clientAt, leasesOf, putMachines, renewLease } from "../testing/schedulers.js";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { clientAt, leasesOf, putMachines, renewLease } from "../testing/schedulers.ts";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 const [A, B] = ["iad-1/a/1", "iad-1/b/1"];
 let fleet: Fleet;

@@ -4,11 +4,11 @@ import { connect, holdLease, type PatinaError, withOptions } from "@patina/clien
 import { LEASE_NAME_CHARS_MAX, SCHEDULER_LEASES_MAX, WORKER_SOURCES } from "@patina/endpoints";
 import { type Fleet, type Host, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { findingsOf } from "../testing/disks.js";
-import { startExample } from "../testing/examples.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { clientAt, leasesOf, putMachines, renewLease } from "../testing/schedulers.js";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { findingsOf } from "../testing/disks.ts";
+import { startExample } from "../testing/examples.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { clientAt, leasesOf, putMachines, renewLease } from "../testing/schedulers.ts";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 let fleet: Fleet;
 let worker: Host;

@@ -18,8 +18,8 @@ import {
   until,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.ts";
 
 const LACKING = [...missingPrograms(["envoy", "haproxy"]), ...(hasPythonGrpc() ? [] : ["grpcio for python3"])];
 const REQUESTS = 2000;

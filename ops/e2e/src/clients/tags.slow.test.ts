@@ -2,7 +2,7 @@
 import { needs } from "@patina/base/testing";
 import { type Fleet, type Host, outputOf, runCommand, startConsul, XdsClient } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const IPS = ["10.1.0.1", "10.1.0.2", "10.1.0.3"];
 const NAMES = [

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { type Fleet, PATINA, type Started, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { listenToLeases } from "../testing/leases.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { listenToLeases } from "../testing/leases.ts";
 
 const SOON = { timeout: 40_000, interval: 300 };
 let fleet: Fleet;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { type Fleet, outputOf, runCommand } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 interface Request {
   readonly url: string;

@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, type Host, needsRealNetwork, type Service, until } from "@patina/testkit";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { startRegistrar, startWebServer, untilRow } from "../testing/checked-service.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { startRegistrar, startWebServer, untilRow } from "../testing/checked-service.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const LOCALHOST = "127.0.0.1 localhost\n";
 

@@ -16,8 +16,8 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.ts";
 
 const GRACE_MS = 10_000;
 const WITHIN_MS = 90_000;

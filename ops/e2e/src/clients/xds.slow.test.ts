@@ -1,7 +1,7 @@
 /** What xDS clients are sent by a router and by a worker, and who is refused. `xds.proof.test.ts` has the real clients. */
 import { type Fleet, type Host, hostNameOf, outputOf, XdsClient, type XdsOptions } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 20_000 };
 const [IAD, FRA] = ["iad 10.1.0.1:80 127.9.0.2:80", "fra 10.2.0.1:80"];

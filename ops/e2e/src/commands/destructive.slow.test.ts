@@ -7,8 +7,8 @@ import { API } from "@patina/contract";
 import { Database } from "@patina/sqlite";
 import { type Fleet, outputOf, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { eventsOf } from "../testing/events.ts";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 interface Case {
   readonly command: string;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { type CommandResult, type Fleet, PATINA, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 const config = mkdtempSync(join(tmpdir(), "patina-contexts-"));

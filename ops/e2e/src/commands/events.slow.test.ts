@@ -8,8 +8,8 @@ import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { type Fleet, outputOf, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+import { eventsOf } from "../testing/events.ts";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
 
 const IAD = ["--region", "iad"];
 

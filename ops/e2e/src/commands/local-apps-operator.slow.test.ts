@@ -3,9 +3,9 @@ import { API } from "@patina/contract";
 import { factsOfFleet, judgeFleet } from "@patina/health";
 import { type Fleet, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { runSuggested } from "../testing/suggested.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { runSuggested } from "../testing/suggested.ts";
+import { SOON } from "../testing/workers.ts";
 
 let fleet: Fleet;
 

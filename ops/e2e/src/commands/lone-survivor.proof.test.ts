@@ -1,7 +1,7 @@
 /** What the commands and the dashboard's report say about traffic while a standalone fleet loses its hosts. */
 import { API } from "@patina/contract";
 import { expect, onTestFinished, test } from "vitest";
-import { listedPatina, startQuietFleet } from "../testing/fleets.js";
+import { listedPatina, startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 60_000, interval: 500 };
 

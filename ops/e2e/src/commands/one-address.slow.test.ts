@@ -3,8 +3,8 @@ import { API } from "@patina/contract";
 import { MEMBERS_TABLE_NAME, rowsTable } from "@patina/database";
 import { type CommandResult, type Fleet, type Host, outputOf, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { tunnelTo } from "../testing/tunnels.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { tunnelTo } from "../testing/tunnels.ts";
 
 let fleet: Fleet;
 let laptop: Host;

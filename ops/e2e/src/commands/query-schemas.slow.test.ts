@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { EXIT } from "@patina/base";
 import { type Fleet, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-query-"));
 let fleet: Fleet;

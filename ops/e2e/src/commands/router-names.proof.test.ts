@@ -1,7 +1,7 @@
 /** A command that knows only one address calls the routers by their names. */
 import { PATINA } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 60_000, interval: 500 };
 

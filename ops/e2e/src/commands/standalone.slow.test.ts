@@ -15,9 +15,9 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { Documented } from "../testing/documented.js";
-import { listedPatina, startQuietFleet } from "../testing/fleets.js";
-import { rootOnHost } from "../testing/host-root.js";
+import { Documented } from "../testing/documented.ts";
+import { listedPatina, startQuietFleet } from "../testing/fleets.ts";
+import { rootOnHost } from "../testing/host-root.ts";
 
 const SOON = { timeout: 60_000, interval: 300 };
 const PICTURES = process.env["PATINA_SCREENSHOTS"];

@@ -1,8 +1,8 @@
 /** `patina status --fail-on warning` as a monitoring job on the hosts of a secured fleet with two regions. */
 import { type Fleet, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { rootOnHost } from "../testing/host-root.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { rootOnHost } from "../testing/host-root.ts";
 
 const SOON = { timeout: 60_000, interval: 300 };
 let fleet: Fleet;

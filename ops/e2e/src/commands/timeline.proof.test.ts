@@ -2,8 +2,8 @@
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, LAST_RELEASE, needsRelease, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { eventsOf } from "../testing/events.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 90_000, interval: 1000 };
 const LONG = { timeout: 480_000 };

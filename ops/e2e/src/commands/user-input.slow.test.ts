@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
 import { CHECKOUT, type CommandResult, type Fleet, PATINA, runCommand, runPatina, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 let applied: CommandResult;

@@ -5,8 +5,8 @@ import { PatinaClient } from "@patina/api/client";
 import { Database } from "@patina/sqlite";
 import { type Host, NO_CREDENTIALS, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { httpOf, SCHEDULED, startOverHttp, startQuietFleet } from "../testing/fleets.js";
-import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
+import { httpOf, SCHEDULED, startOverHttp, startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.ts";
 
 /** What the runbook promises. */
 const DETECTED_WITHIN_MS = 30_000;

@@ -5,12 +5,12 @@
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, needsRelease, Observer, outputOf, runPatina } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { enrol } from "../testing/enrolling.js";
-import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
-import { untilCheckpointed } from "../testing/restores.js";
-import { expectWayBack, upgradeAtOnce } from "../testing/upgrades.js";
-import { expectPassing, outOf } from "../testing/workers.js";
+import { enrol } from "../testing/enrolling.ts";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.ts";
+import { untilCheckpointed } from "../testing/restores.ts";
+import { expectWayBack, upgradeAtOnce } from "../testing/upgrades.ts";
+import { expectPassing, outOf } from "../testing/workers.ts";
 
 const options = { ...needsRelease("b5eda3d"), timeout: 600_000 };
 

@@ -17,14 +17,14 @@ import {
   TWO_REGIONS,
 } from "@patina/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
+import { eventsOf } from "../testing/events.ts";
 import {
   expectAllListedWithoutGossip,
   expectDeadHostToLeave,
   expectFailoverBeforeDeath,
   expectToBecome,
-} from "../testing/failover-faults.js";
-import { listOf, listsAt, sampleDuring, samplesOf, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.js";
+} from "../testing/failover-faults.ts";
+import { listOf, listsAt, sampleDuring, samplesOf, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.ts";
 import {
   avoidanceOf,
   farAgents,
@@ -36,7 +36,7 @@ import {
   settle,
   startSite,
   statesOf,
-} from "../testing/failover-site.js";
+} from "../testing/failover-site.ts";
 
 const LAYOUTS = [
   ["standalone", THREE_HOSTS],

@@ -14,9 +14,9 @@ import {
   withSettings,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { httpOf, startOverHttp, startQuietFleet } from "../testing/fleets.js";
-import { WITHIN_MS } from "../testing/replicas.js";
-import { HELLO, Rolling } from "../testing/rolling.js";
+import { httpOf, startOverHttp, startQuietFleet } from "../testing/fleets.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
+import { HELLO, Rolling } from "../testing/rolling.ts";
 
 let fleet: Fleet;
 

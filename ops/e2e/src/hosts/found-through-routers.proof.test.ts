@@ -3,8 +3,8 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { expectRows, put, WITHIN_MS } from "../testing/replicas.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { expectRows, put, WITHIN_MS } from "../testing/replicas.ts";
 
 let fleet: Fleet;
 

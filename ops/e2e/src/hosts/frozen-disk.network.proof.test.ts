@@ -13,7 +13,7 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 /** The length of the fault. No assertion depends on it. */
 const FROZEN_MS = 5000;

@@ -4,10 +4,10 @@ import { readdirSync } from "node:fs";
 import { must } from "@patina/base";
 import { type Fleet, type Host, needsRealNetwork, Observer, until } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
-import { startRegistrar, startWebServer } from "../testing/checked-service.js";
-import { findingsOf, untilRecovered, untilRefusing, untilResolves, untilStatusNamesDisk } from "../testing/disks.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { startRegistrar, startWebServer } from "../testing/checked-service.ts";
+import { findingsOf, untilRecovered, untilRefusing, untilResolves, untilStatusNamesDisk } from "../testing/disks.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 let fleet: Fleet;
 let router: Host;

@@ -1,7 +1,7 @@
 /** Hosts that were alone for hours or days return with their writes, and without rows that the others have deleted. */
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 import {
   enlistedAt,
   expectRows,
@@ -13,8 +13,8 @@ import {
   untilForgotten,
   untilOthersDeparted,
   WITHIN_MS,
-} from "../testing/replicas.js";
-import { fileIn } from "../testing/rows.js";
+} from "../testing/replicas.ts";
+import { fileIn } from "../testing/rows.ts";
 
 async function start(hosts: Record<string, number>): Promise<Fleet> {
   const fleet = await startQuietFleet(hosts);

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { Database } from "@patina/sqlite";
 import type { Host } from "@patina/testkit";
 import { onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 import {
   expectRows,
   idsOf,
@@ -12,7 +12,7 @@ import {
   skipUntilEvicted,
   untilForgotten,
   untilOthersDeparted,
-} from "../testing/replicas.js";
+} from "../testing/replicas.ts";
 
 const FORMER_HOSTS = 100_000;
 

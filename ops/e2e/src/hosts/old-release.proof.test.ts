@@ -4,9 +4,9 @@ import { API } from "@patina/contract";
 import { factsOfFleet, judgeFleet } from "@patina/health";
 import { agentCommand, buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { listedPatina, startQuietFleet } from "../testing/fleets.js";
-import { expectRows, put } from "../testing/replicas.js";
-import { SOON } from "../testing/workers.js";
+import { listedPatina, startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, put } from "../testing/replicas.ts";
+import { SOON } from "../testing/workers.ts";
 
 const options = { ...needsRelease("b5eda3d"), timeout: 600_000 };
 

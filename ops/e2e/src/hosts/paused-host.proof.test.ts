@@ -2,8 +2,8 @@
 import { EXIT } from "@patina/base";
 import { type Host, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { SOON } from "../testing/workers.ts";
 
 test("`status` reports a paused host that refuses the operator, and the host takes the time of its members", async () => {
   const fleet = await startQuietFleet({ iad: 3 });

@@ -20,7 +20,7 @@ import {
   withTracedSyncs,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const WITHIN_MS = 120_000;
 const CUTS_UNDER_WRITES = 3;

@@ -35,8 +35,8 @@ import {
   until,
 } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { enrol, joinToken, keyFileOf } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const KILLED = 137;
 /** Node renames the files of its compile cache, which would count as steps. */

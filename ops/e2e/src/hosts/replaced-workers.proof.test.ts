@@ -11,7 +11,7 @@ import {
   untilForgotten,
   untilOthersDeparted,
   WITHIN_MS,
-} from "../testing/replicas.js";
+} from "../testing/replicas.ts";
 
 const [REPLACED, A_DAY] = [50, 17];
 

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRows, put } from "../testing/replicas.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, put } from "../testing/replicas.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 

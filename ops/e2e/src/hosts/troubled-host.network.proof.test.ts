@@ -18,8 +18,8 @@ import {
   until,
 } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
-import { untilRecovered, untilRefusing, untilResolves, untilStatusNamesDisk, writeFiller } from "../testing/disks.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { untilRecovered, untilRefusing, untilResolves, untilStatusNamesDisk, writeFiller } from "../testing/disks.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const OUT_FOR_MS = 120_000;
 /** Longer than a registrar's lease, and than HAProxy holds a machine that has left the DNS. */

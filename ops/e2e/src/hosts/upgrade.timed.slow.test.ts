@@ -1,7 +1,7 @@
 /** Real agents of the last release beside those of this checkout. CI runs this file for every commit. */
 import { LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { test } from "vitest";
-import { expectUpgrade, expectWayBack } from "../testing/upgrades.js";
+import { expectUpgrade, expectWayBack } from "../testing/upgrades.ts";
 
 const options = { ...needsRelease(LAST_RELEASE), timeout: 600_000 };
 

@@ -3,8 +3,8 @@ import { PatinaClient } from "@patina/api/client";
 import { EXIT, hlcToMs } from "@patina/base";
 import { Fleet, type Host, needsRealNetwork, outputOf, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { untilConsistent } from "../testing/fleets.js";
-import { expectPassing, SOON } from "../testing/workers.js";
+import { untilConsistent } from "../testing/fleets.ts";
+import { expectPassing, SOON } from "../testing/workers.ts";
 
 const YEAR_HOURS = 365 * 24;
 let fleet: Fleet;

@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Fleet, FLAWLESS, needsRealNetwork, Observer, outputOf, S3_PROGRAMS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findingsOf } from "../testing/disks.js";
-import { expectOwnClock } from "../testing/clocks.js";
+import { findingsOf } from "../testing/disks.ts";
+import { expectOwnClock } from "../testing/clocks.ts";
 
 describe("a fleet on the real network", needsRealNetwork(), () => {
   let fleet: Fleet;

@@ -1,7 +1,7 @@
 /** The kit's larger fleet of First steps also works on the real network, where a host's faults are the kernel's. */
 import { Fleet, type Host, needsRealNetwork, TWO_REGIONS } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { addressesAt } from "../testing/lookups.js";
+import { addressesAt } from "../testing/lookups.ts";
 
 test("traffic leaves a shared host while it is cut off or without power", needsRealNetwork(), async () => {
   const fleet = await Fleet.start({ ...TWO_REGIONS, network: "real" });

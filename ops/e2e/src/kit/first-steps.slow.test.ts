@@ -1,8 +1,8 @@
 /** The kit's fleets of First steps, as a DNS client sees them. The tests follow one fleet as it grows. */
 import { Fleet, type Host, manualBlocks, THREE_HOSTS, TWO_REGIONS } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
-import { addressesAt } from "../testing/lookups.js";
+import { ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.ts";
+import { addressesAt } from "../testing/lookups.ts";
 
 const SOON = { timeout: 60_000, interval: 250 };
 

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { Fleet, type Host, Observer, outputOf, expectWithin, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { expectOwnClock } from "../testing/clocks.js";
+import { expectOwnClock } from "../testing/clocks.ts";
 
 const HOUR_MS = 3_600_000;
 let fleet: Fleet;

@@ -4,7 +4,7 @@ import { needs } from "@patina/base/testing";
 import type { Endpoint } from "@patina/endpoints";
 import { type Fleet, Kubernetes, KUBERNETES_PROGRAMS, type Service, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const [PODS, BATCH] = [1000, 50];
 const LONG = { timeout: 600_000 };

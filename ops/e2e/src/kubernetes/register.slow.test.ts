@@ -9,7 +9,7 @@ import type { Endpoint } from "@patina/endpoints";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, outputOf, PATINA, type Started, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 20_000 };
 

@@ -9,7 +9,7 @@ import { systemNow } from "@patina/system";
 import { type Fleet, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -1,7 +1,7 @@
 /** An app of 10,000 machines crosses a slow, far line, and the apps beside it notice nothing. */
 import { Fleet, type Host, needsRealNetwork, Observer, until } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { untilConsistent } from "../testing/fleets.js";
+import { untilConsistent } from "../testing/fleets.ts";
 
 const MACHINES = 10_000;
 const ARRIVES_WITHIN_MS = 120_000;

@@ -1,8 +1,8 @@
 /** A publisher's full disk hides no app while one of the two tiers runs the last release. */
 import { buildRelease, expectWithin, LAST_RELEASE, needsRealNetwork, needsRelease } from "@patina/testkit";
 import { describe, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { FOUND_WITHIN_MS, startAppBesideFullPublisher } from "../testing/full-publisher.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { FOUND_WITHIN_MS, startAppBesideFullPublisher } from "../testing/full-publisher.ts";
 
 describe("a publisher's disk is full", needsRealNetwork(), () => {
   test.each([

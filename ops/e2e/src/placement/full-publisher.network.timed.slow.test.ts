@@ -1,9 +1,9 @@
 /** A publisher whose disk is full is replaced, and other regions keep finding the apps that start in its region. */
 import { expectWithin, needsRealNetwork, until } from "@patina/testkit";
 import { onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { FOUND_WITHIN_MS, publishersOfIad, startAppBesideFullPublisher } from "../testing/full-publisher.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { FOUND_WITHIN_MS, publishersOfIad, startAppBesideFullPublisher } from "../testing/full-publisher.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 test("an app that starts while the publisher's disk is full is found and indexed", needsRealNetwork(), async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 3, fra: 1 }, {}, { network: "real" });

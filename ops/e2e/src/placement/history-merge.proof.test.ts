@@ -2,8 +2,8 @@
 import type { PastMachines } from "@patina/endpoints";
 import { type Host, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRows, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.ts";
 
 async function expectHistory({ client }: Host, ids: readonly string[]): Promise<void> {
   const known = async (): Promise<string[]> =>

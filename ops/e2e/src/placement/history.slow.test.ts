@@ -5,7 +5,7 @@ import type { History, PastMachines } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SOON = { timeout: 40_000 };
 let fleet: Fleet;

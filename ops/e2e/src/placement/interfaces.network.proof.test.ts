@@ -2,7 +2,7 @@
 import { assert, messageOf } from "@patina/base";
 import { Fleet, type FleetOptions, type Host, needsRealNetwork, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.js";
+import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.ts";
 import {
   allInterfacesOn,
   type Answer,
@@ -11,10 +11,10 @@ import {
   INTERFACES,
   overConsul,
   PORTS,
-} from "../testing/interface-answers.js";
-import { type App, APPS, expectedOf, formatTable, type Situation } from "../testing/interface-table.js";
-import { listedAt } from "../testing/lookups.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+} from "../testing/interface-answers.ts";
+import { type App, APPS, expectedOf, formatTable, type Situation } from "../testing/interface-table.ts";
+import { listedAt } from "../testing/lookups.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const GOSSIP_PORT = 7946;
 /** A current source is at most this old, and an outdated one is left to grow twice as old, so that the two differ. */

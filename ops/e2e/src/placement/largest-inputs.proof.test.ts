@@ -4,7 +4,7 @@ import { get } from "node:http";
 import { type Fleet, type Host, Observer, until, withoutTls } from "@patina/testkit";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const MEMORY_BYTES_MAX = 512 << 20;
 const WITHIN_MS = 120_000;

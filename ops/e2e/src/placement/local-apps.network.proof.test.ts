@@ -18,10 +18,10 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { listsAt, type Lookup, portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.js";
-import { findingsAt } from "../testing/failover-site.js";
-import { byTagAt, fromRegionAt, overApi, overClient, unqualifiedAt, withXds } from "../testing/local-lookups.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { listsAt, type Lookup, portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.ts";
+import { findingsAt } from "../testing/failover-site.ts";
+import { byTagAt, fromRegionAt, overApi, overClient, unqualifiedAt, withXds } from "../testing/local-lookups.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 /** A list without another region's machine, or no list at all. */
 const NOT_FOREIGN = /^(?!.*fra-)(?!error)/;

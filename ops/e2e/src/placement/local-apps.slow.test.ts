@@ -7,8 +7,8 @@ import { connect } from "@patina/client";
 import { API } from "@patina/contract";
 import { type CommandResult, DNS_DOMAIN, Fleet, type Host, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.js";
-import { findingsAt } from "../testing/failover-site.js";
+import { portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.ts";
+import { findingsAt } from "../testing/failover-site.ts";
 import {
   fromRegionAt,
   overApi,
@@ -19,7 +19,7 @@ import {
   UNKNOWN,
   unqualifiedAt,
   withXds,
-} from "../testing/local-lookups.js";
+} from "../testing/local-lookups.ts";
 
 let fleet: Fleet;
 let iad: Host;

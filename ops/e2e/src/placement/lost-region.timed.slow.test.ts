@@ -4,7 +4,7 @@ import { authorizedFetch } from "@patina/api/client";
 import { connect, type Endpoint } from "@patina/client";
 import { DNS_DOMAIN, type Fleet, Observer, XdsClient } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 const SOON = { timeout: 20_000 };
 let fleet: Fleet;

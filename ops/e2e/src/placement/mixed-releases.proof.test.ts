@@ -3,7 +3,7 @@ import { must } from "@patina/base";
 import { persistentOpenMoves, moveMachine } from "@patina/operator";
 import { buildRelease, DEFAULT_APP, type Host, LAST_RELEASE, needsRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 test(
   "every interface that a host has is right, whether its routers and regions run the last release or today's",

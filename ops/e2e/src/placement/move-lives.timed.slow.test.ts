@@ -5,9 +5,9 @@ import { must } from "@patina/base";
 import { persistentOpenMoves, moveMachine, settleMoves } from "@patina/operator";
 import { type Fleet, type Machine, Observer, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
-import { expectRows } from "../testing/restores.js";
-import { checkpointOf, outcomesOf } from "../testing/undoing.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
+import { expectRows } from "../testing/restores.ts";
+import { checkpointOf, outcomesOf } from "../testing/undoing.ts";
 
 const REGIONS = ["iad", "fra", "syd"];
 let fleet: Fleet;

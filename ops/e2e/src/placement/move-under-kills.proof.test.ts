@@ -3,7 +3,7 @@ import { must } from "@patina/base";
 import { moveMachine } from "@patina/operator";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { moveMachine, settleMoves } from "@patina/operator";
 import { type Fleet, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -4,9 +4,9 @@ import { sized } from "@patina/base/testing";
 import { DEFAULT_APP, Fleet, FLAWLESS, Observer, until } from "@patina/testkit";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { untilConsistent } from "../testing/fleets.js";
-import { idsAt, listedAt } from "../testing/lookups.js";
-import { untilOthersDeparted } from "../testing/replicas.js";
+import { untilConsistent } from "../testing/fleets.ts";
+import { idsAt, listedAt } from "../testing/lookups.ts";
+import { untilOthersDeparted } from "../testing/replicas.ts";
 
 /** An agent that was starved lately suspects others more slowly. */
 const NOTICED_WITHIN_MS = 90_000;

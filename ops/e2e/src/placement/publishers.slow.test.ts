@@ -3,7 +3,7 @@ import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const WITHIN_MS = 60_000;
 /** After so long the router has stopped naming a rival, and each of two agents has asked it. */

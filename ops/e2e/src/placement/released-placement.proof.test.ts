@@ -4,7 +4,7 @@
  */
 import { buildRelease, type Fleet, type FleetOptions, needsRelease } from "@patina/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const RELEASE = "6f3983d82";
 const SETTLED = { timeout: 60_000, interval: 500 };

@@ -6,8 +6,8 @@ import { systemNow } from "@patina/system";
 import { type Fleet, type Host, expectWithin, until, withoutTls } from "@patina/testkit";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { listedPatina, startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { type Rogue, startRogue } from "../testing/rogue.js";
+import { listedPatina, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { type Rogue, startRogue } from "../testing/rogue.ts";
 
 let fleet: Fleet;
 let rogue: Rogue;

@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { must } from "@patina/base";
 import { DEFAULT_APP, type Fleet, outputOf, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { httpOf, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { httpOf, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 const MACHINES = 5000;
 let fleet: Fleet;

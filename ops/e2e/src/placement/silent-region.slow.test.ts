@@ -3,7 +3,7 @@ import { Resolver } from "node:dns/promises";
 import { must } from "@patina/base";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

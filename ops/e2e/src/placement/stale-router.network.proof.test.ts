@@ -2,9 +2,9 @@
 import { must } from "@patina/base";
 import { expectWithin, Fleet, type Host, needsRealNetwork, Observer, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findingsOf, untilRecovered } from "../testing/disks.js";
-import { untilConsistent } from "../testing/fleets.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { findingsOf, untilRecovered } from "../testing/disks.ts";
+import { untilConsistent } from "../testing/fleets.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 /** A router notices within three seconds, and an idle link asks every two. */
 const NOTICED_WITHIN_MS = 6000;

@@ -16,9 +16,9 @@ import {
   XdsClient,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.js";
-import { idsAt, listedAt } from "../testing/lookups.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { findingsOf, untilRecovered, untilRefusing } from "../testing/disks.ts";
+import { idsAt, listedAt } from "../testing/lookups.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const FOLLOWS_WITHIN_MS = 15_000;
 /** Long enough for the DNS to fall silent. */

@@ -16,8 +16,8 @@ import {
 } from "@patina/testkit";
 import { Resolver } from "node:dns/promises";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { untilRecovered, untilRefusing } from "../testing/disks.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { untilRecovered, untilRefusing } from "../testing/disks.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const FOLLOWS_WITHIN_MS = 15_000;
 const SERVED_FOR_MS = 15_000;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { Fleet, type Host, Observer, type Settings, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { addressesAt, listedAt } from "../testing/lookups.js";
+import { addressesAt, listedAt } from "../testing/lookups.ts";
 
 const STANDALONE: Settings = { "global.apis": undefined, "global.standalone": true };
 const ROUTES = ["endpoints", "placement", "placement?everywhere=true"];

@@ -5,7 +5,7 @@ import { API } from "@patina/contract";
 import { checkIndex, findRouter } from "@patina/operator";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -4,7 +4,7 @@ import { must } from "@patina/base";
 import { Fleet, type Host, needsRealNetwork, until, XdsClient } from "@patina/testkit";
 import { Resolver } from "node:dns/promises";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 let fleet: Fleet;
 let sick: Host;

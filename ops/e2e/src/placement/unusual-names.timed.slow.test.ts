@@ -2,7 +2,7 @@
 import { appNameProblem, Rng } from "@patina/base";
 import { type Fleet, expectWithin, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const NAMES = 200;
 const PIECES = [

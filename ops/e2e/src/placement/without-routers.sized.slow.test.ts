@@ -5,8 +5,8 @@ import { sized } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { addressesAt, idsAt, listedAt, NO_CATALOG } from "../testing/lookups.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { addressesAt, idsAt, listedAt, NO_CATALOG } from "../testing/lookups.ts";
 
 const HOUR_MS = 3_600_000;
 const CHANGES = sized(5000, 100_000);

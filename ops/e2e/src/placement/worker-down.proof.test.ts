@@ -2,7 +2,7 @@
 import { Resolver } from "node:dns/promises";
 import { type Fleet, expectWithin, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const AGENTS = 5;
 const ALL = ["1", "2", "3", "4", "5"];

@@ -5,7 +5,7 @@ import { TURN_LIMITS } from "@patina/backup";
 import { API } from "@patina/contract";
 import { type CommandResult, Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { breakConfig, generationAt, loseStore, workerInTurn } from "../testing/restores.js";
+import { breakConfig, generationAt, loseStore, workerInTurn } from "../testing/restores.ts";
 
 const SOON = { timeout: 60_000, interval: 250 };
 const SAMPLE_MS = 100;

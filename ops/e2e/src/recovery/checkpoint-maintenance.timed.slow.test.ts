@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { type CommandResult, type Fleet, type Host, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 beforeAll(async () => {

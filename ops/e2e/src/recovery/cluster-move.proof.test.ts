@@ -11,10 +11,10 @@ import { API } from "@patina/contract";
 import { readCredentialsFile, readEnvironmentFile } from "@patina/provisioning";
 import { buildRelease, type Fleet, type Host, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { put, WITHIN_MS } from "../testing/replicas.js";
-import { directoryOf, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.js";
-import { machineIds } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { put, WITHIN_MS } from "../testing/replicas.ts";
+import { directoryOf, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.ts";
+import { machineIds } from "../testing/workers.ts";
 
 vi.setConfig({ testTimeout: 400_000, hookTimeout: 400_000 });
 

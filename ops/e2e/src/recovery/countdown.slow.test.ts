@@ -5,7 +5,7 @@ import { API } from "@patina/contract";
 import { restoreCluster } from "@patina/restore";
 import { fingerprintsOf } from "@patina/security";
 import { expect, onTestFinished, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
 
 test("a token that is revoked during the countdown stays revoked, and the checkpoint stays that of the plan", async () => {
   const fleet = await startQuietFleet({ iad: 1 });

@@ -8,8 +8,8 @@ import { chunkKeyOf, listCheckpoints, openObjectStore, readChain, readManifest }
 import { watchStart } from "@patina/provisioning";
 import { type Fleet, type Host, outputOf, succeeds, until } from "@patina/testkit";
 import { beforeAll, expect, test, vi } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { checkpointAt, expectRows, generationAt, untilCheckpointed } from "../testing/restores.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { checkpointAt, expectRows, generationAt, untilCheckpointed } from "../testing/restores.ts";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 120_000 });
 

@@ -11,7 +11,7 @@ import { ReplicatedDatabase, takeImage } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -3,10 +3,10 @@ import { asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, needsRelease, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { DAMAGEABLE_RELEASE } from "../testing/key-histories.js";
-import { addKeyTables, keyRows } from "../testing/key-tables.js";
-import { checkpointAt, untilCheckpointed } from "../testing/restores.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { DAMAGEABLE_RELEASE } from "../testing/key-histories.ts";
+import { addKeyTables, keyRows } from "../testing/key-tables.ts";
+import { checkpointAt, untilCheckpointed } from "../testing/restores.ts";
 
 const OPTIONS = { ...needsRelease(DAMAGEABLE_RELEASE), timeout: 900_000 };
 /** Agents compare their digests only now and then. */

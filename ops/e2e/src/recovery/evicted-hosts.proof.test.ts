@@ -2,10 +2,10 @@
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { putMachines } from "../testing/schedulers.js";
-import { checkpointOf } from "../testing/undoing.js";
-import { outOf, SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { putMachines } from "../testing/schedulers.ts";
+import { checkpointOf } from "../testing/undoing.ts";
+import { outOf, SOON } from "../testing/workers.ts";
 
 let fleet: Fleet;
 

@@ -3,10 +3,10 @@ import { PatinaClient } from "@patina/api/client";
 import { EXIT, hlcToMs } from "@patina/base";
 import { agentCommand, buildRelease, Fleet, type Host, needsRelease, outputOf, succeeds, until } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { untilConsistent } from "../testing/fleets.js";
-import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.js";
-import { upgradeAtOnce } from "../testing/upgrades.js";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { untilConsistent } from "../testing/fleets.ts";
+import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.ts";
+import { upgradeAtOnce } from "../testing/upgrades.ts";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 const YEAR_HOURS = 365 * 24;
 const FINDING = "stamps from the future";

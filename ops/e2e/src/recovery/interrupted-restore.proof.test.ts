@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { Fleet, type Host, Observer, outputOf, PATINA, runPatina, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { expectRows, generationAt, untilCheckpointed } from "../testing/restores.js";
-import { renewLease } from "../testing/schedulers.js";
+import { expectRows, generationAt, untilCheckpointed } from "../testing/restores.ts";
+import { renewLease } from "../testing/schedulers.ts";
 
 let fleet: Fleet;
 beforeAll(async () => {

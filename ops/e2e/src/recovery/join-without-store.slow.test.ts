@@ -1,9 +1,9 @@
 /** A new host learns its region's generation from a running member, so autoscaling does not depend on the store. */
 import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { checkpointAt, expectRows, generationAt } from "../testing/restores.js";
-import { withStoreDown } from "../testing/store-outage.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { checkpointAt, expectRows, generationAt } from "../testing/restores.ts";
+import { withStoreDown } from "../testing/store-outage.ts";
 
 const WITHIN_MS = 60_000;
 

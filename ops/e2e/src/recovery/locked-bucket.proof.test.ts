@@ -7,8 +7,8 @@ import { ImitatedProvider } from "@patina/checkpoint/testing";
 import { API } from "@patina/contract";
 import { type Fleet, outputOf, PATINA, patinaIn } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRestoredRows, takeBase } from "../testing/stores.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectRestoredRows, takeBase } from "../testing/stores.ts";
 
 const ROLLBACK = ["region", "rollback", "--region", "iad", "--to", "latest"];
 /** S3 reports its time in whole seconds. */

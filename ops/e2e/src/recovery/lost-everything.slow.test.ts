@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { EXIT } from "@patina/base";
 import { outputOf, Runbook } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { expectRows, put } from "../testing/replicas.js";
-import { directoryOf, takeBase } from "../testing/stores.js";
-import { besideDirectory, listPorts, runInShell } from "../testing/workstation.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { expectRows, put } from "../testing/replicas.ts";
+import { directoryOf, takeBase } from "../testing/stores.ts";
+import { besideDirectory, listPorts, runInShell } from "../testing/workstation.ts";
 
 test("lost-everything", async () => {
   const fleet = await startQuietFleet({ iad: 0 });

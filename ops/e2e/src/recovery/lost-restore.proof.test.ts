@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { breakConfig, generationAt } from "../testing/restores.js";
+import { breakConfig, generationAt } from "../testing/restores.ts";
 
 const SOON = { timeout: 90_000, interval: 250 };
 let fleet: Fleet;

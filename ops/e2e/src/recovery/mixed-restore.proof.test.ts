@@ -1,8 +1,8 @@
 /** A secured region that is halfway through its upgrade can be rolled back and restored. */
 import { buildRelease, Fleet, LAST_RELEASE, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { put, WITHIN_MS } from "../testing/replicas.js";
-import { generationAt, untilCheckpointed } from "../testing/restores.js";
+import { put, WITHIN_MS } from "../testing/replicas.ts";
+import { generationAt, untilCheckpointed } from "../testing/restores.ts";
 
 const OPTIONS = { ...needsRelease(LAST_RELEASE), timeout: 600_000 };
 

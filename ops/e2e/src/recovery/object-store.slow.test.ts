@@ -13,7 +13,7 @@ import {
 } from "@patina/checkpoint/testing";
 import { type CommandResult, type Fleet, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-object-store-"));
 afterAll(() => rmSync(dir, { recursive: true }));

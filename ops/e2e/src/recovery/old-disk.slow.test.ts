@@ -5,8 +5,8 @@ import { PatinaClient } from "@patina/api/client";
 import { EXIT, must } from "@patina/base";
 import { type Fleet, type Host, Runbook, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { checkpointAt, generationAt, untilCheckpointed } from "../testing/restores.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { checkpointAt, generationAt, untilCheckpointed } from "../testing/restores.ts";
 
 const WITHIN_MS = 60_000;
 const FINDING = "has writes that this agent lacks";

@@ -15,11 +15,11 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { generationAt, workerInTurn } from "../testing/restores.js";
-import { clientAt, putMachines } from "../testing/schedulers.js";
-import { checkpointOf } from "../testing/undoing.js";
-import { machineIds } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { generationAt, workerInTurn } from "../testing/restores.ts";
+import { clientAt, putMachines } from "../testing/schedulers.ts";
+import { checkpointOf } from "../testing/undoing.ts";
+import { machineIds } from "../testing/workers.ts";
 
 const PATIENT = { timeout: 120_000 };
 

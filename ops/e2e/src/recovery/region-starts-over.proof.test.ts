@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { type Fleet, Runbook, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

@@ -2,9 +2,9 @@
 import { EXIT } from "@patina/base";
 import { type Fleet, needsRealNetwork, outputOf } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { takeBase } from "../testing/stores.js";
-import { besideDirectory } from "../testing/workstation.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { takeBase } from "../testing/stores.ts";
+import { besideDirectory } from "../testing/workstation.ts";
 
 const SOON = { timeout: 60_000, interval: 2000 };
 

@@ -8,12 +8,12 @@ import { API } from "@patina/contract";
 import { ORDERS } from "@patina/database";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { beforeAll, expect, test, vi } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { isAccepted } from "../testing/listeners.js";
-import { expectFinding, generationAt } from "../testing/restores.js";
-import { failure, storeAt, storeUrl } from "../testing/stores.js";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { eventsOf } from "../testing/events.ts";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { isAccepted } from "../testing/listeners.ts";
+import { expectFinding, generationAt } from "../testing/restores.ts";
+import { failure, storeAt, storeUrl } from "../testing/stores.ts";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 

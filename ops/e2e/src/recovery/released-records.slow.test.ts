@@ -12,8 +12,8 @@ import { readOutages, ReplicatedDatabase } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { outputOf } from "@patina/testkit";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { machineIds } from "../testing/workers.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { machineIds } from "../testing/workers.ts";
 
 interface Released {
   /** `file` is the database, with gzip and in base64. */

@@ -4,7 +4,7 @@ import { needs } from "@patina/base/testing";
 import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { DEFAULT_APP, Fleet, Observer, outputOf, until } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { traceOn } from "../testing/trace.js";
+import { traceOn } from "../testing/trace.ts";
 
 const SETTLED_WITHIN_MS = 60_000;
 

@@ -6,8 +6,8 @@ import { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { type Fleet, type Host, Observer, outputOf, runAgent, runPatina, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
-import { expectRows, generationAt, machinesAt } from "../testing/restores.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, generationAt, machinesAt } from "../testing/restores.ts";
 
 let fleet: Fleet;
 beforeAll(async () => {

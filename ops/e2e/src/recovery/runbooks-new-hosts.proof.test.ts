@@ -9,11 +9,11 @@ import { needs } from "@patina/base/testing";
 import { FleetDir } from "@patina/provisioning";
 import { Fleet, type Host, outputOf, Runbook, THREE_HOSTS, TWO_REGIONS, until } from "@patina/testkit";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { MinioBucket, variablesOf } from "../testing/minio-bucket.js";
-import { expectRequestsServed, startHello, startProxy } from "../testing/recovered.js";
-import { WITHIN_MS } from "../testing/replicas.js";
-import { directoryOf } from "../testing/stores.js";
-import { besideDirectory, listPorts, runInShell, WITHOUT_ADDRESS } from "../testing/workstation.js";
+import { MinioBucket, variablesOf } from "../testing/minio-bucket.ts";
+import { expectRequestsServed, startHello, startProxy } from "../testing/recovered.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
+import { directoryOf } from "../testing/stores.ts";
+import { besideDirectory, listPorts, runInShell, WITHOUT_ADDRESS } from "../testing/workstation.ts";
 
 const LONG = { timeout: 900_000 };
 /** The operator's shell has the credentials of the first store. */

@@ -29,9 +29,9 @@ import {
   until,
 } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
-import { followRunbook, longest } from "../testing/observed-runbook.js";
-import { expectRequestsServed } from "../testing/recovered.js";
-import { expectRows, generationAt, machinesAt, untilCheckpointed } from "../testing/restores.js";
+import { followRunbook, longest } from "../testing/observed-runbook.ts";
+import { expectRequestsServed } from "../testing/recovered.ts";
+import { expectRows, generationAt, machinesAt, untilCheckpointed } from "../testing/restores.ts";
 
 const NEEDS = needs("minio", "mcli", "haproxy");
 const IAD = { REGION: "iad" };

@@ -18,10 +18,10 @@ import {
 import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/backup";
 import { type Fleet, outputOf, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { put } from "../testing/replicas.js";
-import { generationAt, untilCheckpointed } from "../testing/restores.js";
-import { expectRestoredRows, failure, moveStore, storeAt, takeBase } from "../testing/stores.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { put } from "../testing/replicas.ts";
+import { generationAt, untilCheckpointed } from "../testing/restores.ts";
+import { expectRestoredRows, failure, moveStore, storeAt, takeBase } from "../testing/stores.ts";
 
 const GUIDE = readFileSync(new URL("../../../guide/operate/backups.md", import.meta.url), "utf8");
 const LONG = { timeout: 600_000 };

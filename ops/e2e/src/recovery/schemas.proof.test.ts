@@ -5,9 +5,9 @@ import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, type Host, needsRelease, outputOf, patinaCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { expectFinding, untilCheckpointed } from "../testing/restores.js";
-import { KINDS, SchemaTable, unplannedExits, type Way } from "../testing/schema-table.js";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { expectFinding, untilCheckpointed } from "../testing/restores.ts";
+import { KINDS, SchemaTable, unplannedExits, type Way } from "../testing/schema-table.ts";
 
 const WAYS: readonly Way[] = ["empty disk", "restore", "rollback", "--source"];
 const REBUILD = ["region", "restore", "--global", "--from", "regions"];

@@ -3,9 +3,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectFinding } from "../testing/restores.js";
-import { SchemaTable } from "../testing/schema-table.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectFinding } from "../testing/restores.ts";
+import { SchemaTable } from "../testing/schema-table.ts";
 
 let fleet: Fleet;
 beforeAll(async () => {

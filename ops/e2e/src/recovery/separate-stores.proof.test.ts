@@ -13,12 +13,12 @@ import { API } from "@patina/contract";
 import { FleetDir, readEnvironmentFile } from "@patina/provisioning";
 import { type CommandResult, type Fleet, type Host, outputOf, Runbook, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { enrol, joinToken } from "../testing/enrolling.js";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { BUCKET, keysOf, MinioBucket, variablesOf } from "../testing/minio-bucket.js";
-import { put, WITHIN_MS } from "../testing/replicas.js";
-import { generationAt, untilCheckpointed } from "../testing/restores.js";
-import { directoryOf, expectRestoredRows, failure, storeAt, takeBase } from "../testing/stores.js";
+import { enrol, joinToken } from "../testing/enrolling.ts";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { BUCKET, keysOf, MinioBucket, variablesOf } from "../testing/minio-bucket.ts";
+import { put, WITHIN_MS } from "../testing/replicas.ts";
+import { generationAt, untilCheckpointed } from "../testing/restores.ts";
+import { directoryOf, expectRestoredRows, failure, storeAt, takeBase } from "../testing/stores.ts";
 
 /** These also name each cluster's first prefix and user. */
 const CLUSTERS = ["global", "iad", "fra"];

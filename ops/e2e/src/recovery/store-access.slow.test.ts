@@ -6,8 +6,8 @@ import { ImitatedProvider } from "@patina/checkpoint/testing";
 import { API } from "@patina/contract";
 import { outputOf, patinaIn, until } from "@patina/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { takeBase } from "../testing/stores.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { takeBase } from "../testing/stores.ts";
 
 test("an ignored proxy only warns, and replaced keys need no restart", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-store-access-"));

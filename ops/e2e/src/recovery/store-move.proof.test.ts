@@ -6,11 +6,11 @@ import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { openObjectStore } from "@patina/checkpoint";
 import { buildRelease, needsRelease, outputOf, runPatina, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { expectRows, put } from "../testing/replicas.js";
-import { untilCheckpointed } from "../testing/restores.js";
-import { upgradeAtOnce } from "../testing/upgrades.js";
-import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, put } from "../testing/replicas.ts";
+import { untilCheckpointed } from "../testing/restores.ts";
+import { upgradeAtOnce } from "../testing/upgrades.ts";
+import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.ts";
 
 const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
 

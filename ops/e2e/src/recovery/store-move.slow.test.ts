@@ -5,10 +5,10 @@ import { markMoved, openObjectStore, readKeyRing } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { type Fleet, type Host, outputOf, patinaIn, runPatina, until, untilJoined } from "@patina/testkit";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { enrol, joinToken } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRows, put, WITHIN_MS } from "../testing/replicas.js";
-import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.js";
+import { enrol, joinToken } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectRows, put, WITHIN_MS } from "../testing/replicas.ts";
+import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.ts";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 

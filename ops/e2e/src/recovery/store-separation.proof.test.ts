@@ -7,7 +7,7 @@ import { type Examination, openObjectStore } from "@patina/checkpoint";
 import { startGarageServer } from "@patina/checkpoint/testing";
 import { manualBlocks, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { BUCKET, MinioBucket, variablesOf } from "../testing/minio-bucket.js";
+import { BUCKET, MinioBucket, variablesOf } from "../testing/minio-bucket.ts";
 
 type Variables = Record<string, string>;
 interface Store {

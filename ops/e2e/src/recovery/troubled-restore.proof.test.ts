@@ -6,11 +6,11 @@ import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
 import { buildRelease, type CommandResult, type Fleet, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { breakConfig, expectFinding, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.js";
-import { putMachines } from "../testing/schedulers.js";
-import { checkpointOf } from "../testing/undoing.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { breakConfig, expectFinding, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.ts";
+import { putMachines } from "../testing/schedulers.ts";
+import { checkpointOf } from "../testing/undoing.ts";
+import { SOON } from "../testing/workers.ts";
 
 let fleet: Fleet;
 let checkpoint: string;

@@ -4,8 +4,8 @@ import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { workerInTurn } from "../testing/restores.js";
-import { putMachines } from "../testing/schedulers.js";
+import { workerInTurn } from "../testing/restores.ts";
+import { putMachines } from "../testing/schedulers.ts";
 
 const SAMPLE_MS = 200;
 const APPS = ["at-iad-1", "at-iad-2", "at-iad-3"];

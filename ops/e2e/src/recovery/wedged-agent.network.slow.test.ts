@@ -4,9 +4,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { CHECKOUT, Fleet, type Host, needsRealNetwork, Runbook, THREE_HOSTS, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { expectRequestsServed } from "../testing/recovered.js";
-import { WITHIN_MS } from "../testing/replicas.js";
-import { expectRows } from "../testing/restores.js";
+import { expectRequestsServed } from "../testing/recovered.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
+import { expectRows } from "../testing/restores.ts";
 
 async function block({ within, pid }: Host): Promise<void> {
   const [program = "", ...args] = within.concat(process.execPath, "inspect", "-p", String(pid));

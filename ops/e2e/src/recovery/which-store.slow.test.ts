@@ -9,9 +9,9 @@ import { pathToFileURL } from "node:url";
 import { markMoved, openObjectStore } from "@patina/checkpoint";
 import { type CommandResult, type Fleet, outputOf, runCommand, runPatina, patinaIn } from "@patina/testkit";
 import { beforeAll, describe, expect, test, vi } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
-import { put } from "../testing/replicas.js";
-import { directoryOf, moveStore, takeBase } from "../testing/stores.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
+import { put } from "../testing/replicas.ts";
+import { directoryOf, moveStore, takeBase } from "../testing/stores.ts";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
 

@@ -7,8 +7,8 @@ import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, runAgent, runCommand, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { lines, send, STREAM } from "../testing/rows.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { lines, send, STREAM } from "../testing/rows.ts";
 
 let fleet: Fleet;
 

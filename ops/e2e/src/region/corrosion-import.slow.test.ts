@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Database } from "@patina/sqlite";
 import { outputOf, Runbook } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const SCHEMA = `CREATE TABLE tasks (host BLOB NOT NULL, id TEXT NOT NULL, big INTEGER, ratio REAL, spec TEXT NOT NULL DEFAULT '{}',
   at TIMESTAMP NOT NULL DEFAULT '1970-01-01 00:00:00', name TEXT AS (json_extract(spec, '$.name')), PRIMARY KEY (host, id));`;

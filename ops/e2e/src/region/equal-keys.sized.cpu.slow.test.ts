@@ -11,7 +11,7 @@ import {
   releasedLibrary,
   type Replica,
   TABLES,
-} from "../testing/key-histories.js";
+} from "../testing/key-histories.ts";
 
 /** In this history, a delta's damage shows in the total digest, but in no table's own. */
 const CANCELLING_SEED = 278_615_784;

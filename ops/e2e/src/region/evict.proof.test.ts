@@ -1,7 +1,7 @@
 /** An evicted member that returns enlists again under a new id. */
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 

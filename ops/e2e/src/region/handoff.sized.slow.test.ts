@@ -4,8 +4,8 @@ import { type AppError, must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { eventsOf } from "../testing/events.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const TABLES = `
 -- @owner worker

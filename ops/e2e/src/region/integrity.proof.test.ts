@@ -9,7 +9,7 @@ import { digestsOf, doAllDigestsMatch } from "@patina/operator";
 import { Database } from "@patina/sqlite";
 import { CHECKOUT, type Fleet, type Host, expectWithin, until, untilEqual } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { listedPatina, startQuietFleet } from "../testing/fleets.js";
+import { listedPatina, startQuietFleet } from "../testing/fleets.ts";
 
 const SCHEMA = join(CHECKOUT, "regional/schema/010-machines.sql");
 

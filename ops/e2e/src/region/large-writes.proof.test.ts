@@ -1,8 +1,8 @@
 /** Bulk writes and imports of tens of thousands of rows, also while the command is interrupted or its agent is killed. */
 import { type Fleet, type Host, PATINA, startProgram, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { countOf, fileIn, importArgs, lines, send, STREAM } from "../testing/rows.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { countOf, fileIn, importArgs, lines, send, STREAM } from "../testing/rows.ts";
 
 let fleet: Fleet;
 

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const TABLE = "CREATE TABLE pods (id TEXT NOT NULL PRIMARY KEY, app TEXT, state TEXT, address TEXT);";
 /** The manual's example for other column names. */

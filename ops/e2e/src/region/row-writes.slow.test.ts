@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Fleet, type Host, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { countOf, fileIn, importArgs, lines, ROWS, send, STREAM } from "../testing/rows.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { countOf, fileIn, importArgs, lines, ROWS, send, STREAM } from "../testing/rows.ts";
 
 let fleet: Fleet;
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 const dir = mkdtempSync(join(tmpdir(), "patina-schema-cli-"));

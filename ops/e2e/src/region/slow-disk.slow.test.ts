@@ -4,7 +4,7 @@ import { basename, join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { type Host, STRACE, syncsIn, until, withTracedSyncs } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const FAR_APPS = 100;
 const WITHIN_MS = 120_000;

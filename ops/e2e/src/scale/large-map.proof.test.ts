@@ -2,7 +2,7 @@
 import { API } from "@patina/contract";
 import { filledApp, fillIndex, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const APPS = 10_000_000;
 const SAMPLES = 1000;

@@ -4,7 +4,7 @@ import { must } from "@patina/base";
 import { needsAll, skipBecause, type SkipOptions, thisPartOf } from "@patina/base/testing";
 import { Fleet, type Host, NO_CHECKPOINTS, openRegion, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { suspectedDemotions } from "../testing/demotions.js";
+import { suspectedDemotions } from "../testing/demotions.ts";
 
 const SIZES = [80, 150];
 const LOST = 10;

@@ -3,9 +3,9 @@ import { availableParallelism } from "node:os";
 import { API } from "@patina/contract";
 import { type Host, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { suspectedDemotions } from "../testing/demotions.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { lines, send, STREAM } from "../testing/rows.js";
+import { suspectedDemotions } from "../testing/demotions.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { lines, send, STREAM } from "../testing/rows.ts";
 
 const HOSTS = 6;
 const BUSY_LOOPS_PER_CORE = 10;

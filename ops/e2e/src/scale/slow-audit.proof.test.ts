@@ -4,7 +4,7 @@ import { API } from "@patina/contract";
 import { Database } from "@patina/sqlite";
 import { type Agent, PoorLink, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const APPS = 250_000;
 /** The rest is published before the link slows down, which saves five minutes. */

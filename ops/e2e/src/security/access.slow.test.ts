@@ -9,8 +9,8 @@ import { issueClientCertificate, type KeyPair, signIdentity } from "@patina/secu
 import { newNodeId, systemNow } from "@patina/system";
 import { type Fleet, outputOf, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { callOf, type Route, routesOf } from "../testing/callers.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { callOf, type Route, routesOf } from "../testing/callers.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const HOUR_MS = 3_600_000;
 let fleet: Fleet;

@@ -3,8 +3,8 @@ import { API, NDJSON, OPERATION_HEADER } from "@patina/contract";
 import { encodeKey } from "@patina/database";
 import { type Fleet, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { eventsOf } from "../testing/events.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const ROWS = "/v1/tables/machines/rows";
 

@@ -4,8 +4,8 @@ import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { type Fleet, type Host, until } from "@patina/testkit";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { ROWS } from "../testing/rows.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { ROWS } from "../testing/rows.ts";
 
 const MIB = 1 << 20;
 /** An idle agent has about 110 MiB. Without the budgets, each of these inputs took 200 to 800 MiB more. */

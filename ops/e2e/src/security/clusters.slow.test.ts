@@ -16,7 +16,7 @@ import {
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { callOf, type Route, routesOf } from "../testing/callers.js";
+import { callOf, type Route, routesOf } from "../testing/callers.ts";
 import {
   allListeners,
   clientPair,
@@ -25,9 +25,9 @@ import {
   logInAt,
   memberPair,
   newToken,
-} from "../testing/listeners.js";
-import { idsAt } from "../testing/lookups.js";
-import { fileIn, ROWS, STREAM } from "../testing/rows.js";
+} from "../testing/listeners.ts";
+import { idsAt } from "../testing/lookups.ts";
+import { fileIn, ROWS, STREAM } from "../testing/rows.ts";
 
 const CLUSTERS = ["iad", "fra", "global"];
 /** The promise of ops/guide/operate/security.md: all that the members of another tier may call. */

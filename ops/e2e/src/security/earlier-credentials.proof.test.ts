@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { buildRelease, type Host, needsRelease, outputOf, runPatina, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.js";
-import { upgradeAtOnce } from "../testing/upgrades.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.ts";
+import { upgradeAtOnce } from "../testing/upgrades.ts";
 
 test(
   "credentials of b5eda3d last through an upgrade, and can then be revoked",

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expiryOf } from "@patina/security";
 import { buildRelease, type Host, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { isAccepted, memberPair } from "../testing/listeners.js";
-import { upgradeAtOnce } from "../testing/upgrades.js";
-import { SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { isAccepted, memberPair } from "../testing/listeners.ts";
+import { upgradeAtOnce } from "../testing/upgrades.ts";
+import { SOON } from "../testing/workers.ts";
 
 const IAD = ["--region", "iad"];
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { expiryOf, memberNameOf } from "@patina/security";
 import { type CommandResult, type Fleet, type Host, outputOf, until, untilJoined } from "@patina/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 vi.setConfig({ testTimeout: 600_000 });
 

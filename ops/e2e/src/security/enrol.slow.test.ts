@@ -23,8 +23,8 @@ import {
 import { newNodeId } from "@patina/system";
 import { type Fleet, type Host, outputOf, PATINA, runPatina, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 

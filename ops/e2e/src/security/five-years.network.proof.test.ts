@@ -8,9 +8,9 @@ import { must } from "@patina/base";
 import { expiryOf, memberNameOf } from "@patina/security";
 import { type CommandLine, type Host, needsRealNetwork, outputOf, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { AsPrinted } from "../testing/as-printed.js";
-import { certificateOf } from "../testing/enrolling.js";
-import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
+import { AsPrinted } from "../testing/as-printed.ts";
+import { certificateOf } from "../testing/enrolling.ts";
+import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.ts";
 
 const DAY_MS = 86_400_000;
 const WITHIN_MS = 180_000;

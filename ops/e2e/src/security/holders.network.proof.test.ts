@@ -36,15 +36,15 @@ import {
   storeLoginsOf,
   tokensOf,
   validFor,
-} from "../testing/holders/holder.js";
-import { Recorder } from "../testing/holders/recorder.js";
-import { APP, type Cluster, OTHER_APP, PATIENCE_MS, Site, type Target } from "../testing/holders/site.js";
-import { differences, readTable } from "../testing/holders/table.js";
-import { Trials } from "../testing/holders/trial.js";
-import { LISTENERS, rewriteOf } from "../testing/holders/ways.js";
-import { overHttp, type Reply } from "../testing/holders/wire.js";
-import { whereIs } from "../testing/listeners.js";
-import { ROWS } from "../testing/rows.js";
+} from "../testing/holders/holder.ts";
+import { Recorder } from "../testing/holders/recorder.ts";
+import { APP, type Cluster, OTHER_APP, PATIENCE_MS, Site, type Target } from "../testing/holders/site.ts";
+import { differences, readTable } from "../testing/holders/table.ts";
+import { Trials } from "../testing/holders/trial.ts";
+import { LISTENERS, rewriteOf } from "../testing/holders/ways.ts";
+import { overHttp, type Reply } from "../testing/holders/wire.ts";
+import { whereIs } from "../testing/listeners.ts";
+import { ROWS } from "../testing/rows.ts";
 
 const HANGS_AFTER_MS = 1_200_000;
 const OPTIONS = { ...needsAll(needs("minio", "mcli"), needsSystemdHosts()), timeout: HANGS_AFTER_MS };

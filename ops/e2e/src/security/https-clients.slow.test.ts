@@ -11,7 +11,7 @@ import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, NO_CREDENTIALS, runCommand, runPatina, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 /** A host that is known by its name. */

@@ -8,8 +8,8 @@ import { defaultApiLimits } from "@patina/api";
 import { expectThat, Fleet, type Host, outputOf, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { allListeners, clientPair, headerFor, logInAt, memberPair, newToken, whereIs } from "../testing/listeners.js";
-import { countOf, lines, ROWS, STREAM } from "../testing/rows.js";
+import { allListeners, clientPair, headerFor, logInAt, memberPair, newToken, whereIs } from "../testing/listeners.ts";
+import { countOf, lines, ROWS, STREAM } from "../testing/rows.ts";
 
 /** The promise of the manual. Agents need a second, so a slow machine has room. */
 const ENDS_WITHIN_MS = 5000;

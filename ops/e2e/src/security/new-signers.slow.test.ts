@@ -7,8 +7,8 @@ import { certifyKey, expiryOf, hostId, memberNameOf, openAuthorityFile } from "@
 import { newNodeId } from "@patina/system";
 import { type Fleet, type Host, outputOf, until, untilJoined, untilNamed } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { certificateOf, enrol, joinToken } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { certificateOf, enrol, joinToken } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const DAY_MS = 86_400_000;
 const WITHIN_MS = 120_000;

@@ -8,11 +8,11 @@ import { asAppError } from "@patina/base";
 import { signRequest } from "@patina/security";
 import { type Fleet, type Host, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { agentsIn, startQuietFleet } from "../testing/fleets.js";
-import { clientWith, headerFor, isAccepted, memberPair, newToken } from "../testing/listeners.js";
-import { idsAt } from "../testing/lookups.js";
-import { countOf, fileIn, ROWS } from "../testing/rows.js";
-import { checkpointOf } from "../testing/undoing.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.ts";
+import { clientWith, headerFor, isAccepted, memberPair, newToken } from "../testing/listeners.ts";
+import { idsAt } from "../testing/lookups.ts";
+import { countOf, fileIn, ROWS } from "../testing/rows.ts";
+import { checkpointOf } from "../testing/undoing.ts";
 
 let fleet: Fleet;
 let before: string;

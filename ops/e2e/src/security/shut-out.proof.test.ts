@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { enrol, joinToken } from "../testing/enrolling.js";
-import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.js";
-import { machineIds, SOON } from "../testing/workers.js";
+import { enrol, joinToken } from "../testing/enrolling.ts";
+import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.ts";
+import { machineIds, SOON } from "../testing/workers.ts";
 
 async function writeAt({ socket, name }: Host, id: string): Promise<void> {
   const sql = "INSERT INTO machines (id, app, state, worker) VALUES (?, 'web', 'started', ?)";

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, outputOf, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const MIB_MAX = 512;
 /** Outside a container, an agent is in no hurry to give back what earlier tests have used. */

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type CommandResult, outputOf, Runbook, untilJoined, untilNamed } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { failure, moveStore, storeAt, storeUrl } from "../testing/stores.js";
+import { enrol, joinToken, keyFileOf } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { failure, moveStore, storeAt, storeUrl } from "../testing/stores.ts";
 
 const SOON = { timeout: 120_000, interval: 1000 };
 

@@ -7,7 +7,7 @@ import { must } from "@patina/base";
 import { memberPathsIn, openAuthorityDir, renewMember, type ShownCertificate } from "@patina/provisioning";
 import { type Fleet, type Host, NO_CREDENTIALS, runAgent, runPatina, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 let agents: readonly Host[];

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { type CommandResult, Fleet, type Host, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { agentsIn } from "../testing/fleets.js";
-import { memberPair } from "../testing/listeners.js";
-import { fileIn } from "../testing/rows.js";
+import { agentsIn } from "../testing/fleets.ts";
+import { memberPair } from "../testing/listeners.ts";
+import { fileIn } from "../testing/rows.ts";
 
 const QUERY = ["query", "--region", "iad", "SELECT 7"];
 let fleet: Fleet;

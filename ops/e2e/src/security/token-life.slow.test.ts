@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { type CommandResult, type Fleet, type Host, outputOf, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { enrol, joinToken } from "../testing/enrolling.js";
-import { startQuietFleet } from "../testing/fleets.js";
-import { clientWith, isAccepted, newToken } from "../testing/listeners.js";
-import { checkpointOf } from "../testing/undoing.js";
+import { enrol, joinToken } from "../testing/enrolling.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { clientWith, isAccepted, newToken } from "../testing/listeners.ts";
+import { checkpointOf } from "../testing/undoing.ts";
 
 vi.setConfig({ testTimeout: 180_000 });
 

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { agentCommand, Fleet, type Host, manualBlocks, Observer, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { eventsOf } from "../testing/events.js";
-import { startOverHttp } from "../testing/fleets.js";
-import { withDirectoryStore } from "../testing/stores.js";
+import { eventsOf } from "../testing/events.ts";
+import { startOverHttp } from "../testing/fleets.ts";
+import { withDirectoryStore } from "../testing/stores.ts";
 
 const LONG = { timeout: 600_000 };
 

@@ -7,7 +7,7 @@ import { issueMember, memberPathsIn, openAuthorityDir } from "@patina/provisioni
 import { type Fleet, runPatina, until } from "@patina/testkit";
 import { parse, stringify } from "smol-toml";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 let fleet: Fleet;
 let home: string;

@@ -21,7 +21,7 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { callOf } from "../testing/callers.js";
+import { callOf } from "../testing/callers.ts";
 
 const SETTLES_WITHIN_MS = 60_000;
 

@@ -5,10 +5,10 @@ import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { actAsOperator, type Host, needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { AsPrinted } from "../testing/as-printed.js";
-import { configureExample } from "../testing/example-config.js";
-import { startOverHttp } from "../testing/fleets.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { AsPrinted } from "../testing/as-printed.ts";
+import { configureExample } from "../testing/example-config.ts";
+import { startOverHttp } from "../testing/fleets.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const gossipOf = ({ name }: Host): string => `${name}.internal:7946`;
 const apiOf = ({ name }: Host): string => `https://${name}.internal:8080`;

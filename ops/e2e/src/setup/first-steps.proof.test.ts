@@ -2,8 +2,8 @@
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.js";
-import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
+import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.ts";
+import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.ts";
 
 const NEEDS = needsAll(needs("minio", "dpkg-shlibdeps"), needsSystemdHosts());
 /** With the command that builds the package, these make twelve. */

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { actAsOperator, manualBlocks, needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { AsPrinted, STORE } from "../testing/as-printed.js";
-import { WITHIN_MS } from "../testing/replicas.js";
-import { withDirectoryStore } from "../testing/stores.js";
+import { AsPrinted, STORE } from "../testing/as-printed.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
+import { withDirectoryStore } from "../testing/stores.ts";
 
 const HELLO_HOST = "127.0.0.7";
 const ROUTER = "https://global-1.internal:8080";

@@ -24,7 +24,7 @@ import {
   runPatina,
 } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { runInShell } from "../testing/workstation.js";
+import { runInShell } from "../testing/workstation.ts";
 
 const SECRET = 'a$b"c\\d #e';
 

@@ -5,7 +5,7 @@
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { type CommandResult, LAST_RELEASE, needsRelease, needsSystemdHosts } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { HOSTS, STORE, UpgradeSite, versionOf } from "../testing/upgrade-site.js";
+import { HOSTS, STORE, UpgradeSite, versionOf } from "../testing/upgrade-site.ts";
 
 const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const WORKER_UNITS = "patina-regional@iad patina-register@iad";

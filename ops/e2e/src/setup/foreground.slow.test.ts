@@ -4,9 +4,9 @@ import { skipEvenInCi } from "@patina/base/testing";
 import { hasSystemd } from "@patina/provisioning";
 import { outputOf, PATINA, startProgram, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { generationAt } from "../testing/restores.js";
-import { checkpointOf } from "../testing/undoing.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { generationAt } from "../testing/restores.ts";
+import { checkpointOf } from "../testing/undoing.ts";
 
 const options = skipEvenInCi(hasSystemd() ? "join would install units here" : undefined);
 

@@ -11,8 +11,8 @@ import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { DevFleet, manualBlocks, outputOf, PATINA, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { GuideReader, UNTIL_SETTLED } from "../testing/guide-reader.js";
-import { expectMentionedLookups } from "../testing/mentioned-lookups.js";
+import { GuideReader, UNTIL_SETTLED } from "../testing/guide-reader.ts";
+import { expectMentionedLookups } from "../testing/mentioned-lookups.ts";
 
 const HOLD_DOWN_MS = 300;
 const PRINTED_STORE = "s3://my-bucket/patina?region=eu-central-1";

@@ -6,7 +6,7 @@ import { must } from "@patina/base";
 import { needs, needsAll } from "@patina/base/testing";
 import { manualBlocks, needsSystemdHosts, type Runbook } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.js";
+import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.ts";
 
 const NEEDS = needsAll(needs("minio", "prometheus", "dpkg-shlibdeps"), needsSystemdHosts());
 const SOFTWARE = { packages: ["docker.io", "busybox-static", "bind9-dnsutils"], installable: [], runsContainers: true };

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { CEPH_PROGRAMS, startCephServer, startCompanyNetwork } from "@patina/checkpoint/testing";
 import { needsRealNetwork, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { AsPrinted, STORE } from "../testing/as-printed.js";
-import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
-import { WITHIN_MS } from "../testing/replicas.js";
+import { AsPrinted, STORE } from "../testing/as-printed.ts";
+import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.ts";
+import { WITHIN_MS } from "../testing/replicas.ts";
 
 const PROGRAMS = ["haproxy", "curl"];
 /** A test packs Patina and runs twenty commands, which takes minutes on busy cores. */

@@ -2,7 +2,7 @@
 import { needs, needsAll } from "@patina/base/testing";
 import { LAST_RELEASE, manualBlocks, needsRelease, needsSystemdHosts, type Release } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.js";
+import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.ts";
 
 const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const LONG = { ...NEEDS, timeout: 1_200_000 };

@@ -12,7 +12,7 @@ import {
   until,
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 /** DIR stands for a directory that each program has to itself. */
 const WITHOUT_AGENTS = [

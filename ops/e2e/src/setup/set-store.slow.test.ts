@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { FleetDir } from "@patina/provisioning";
 import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { failure } from "../testing/stores.js";
+import { failure } from "../testing/stores.ts";
 
 const fleet = new FleetDir(mkdtempSync(join(tmpdir(), "patina-set-store-")));
 const url = (prefix: string): string => `s3://backups/${prefix}?endpoint=http://127.0.0.1:1`;

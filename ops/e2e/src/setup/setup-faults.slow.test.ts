@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
 
 /** Less than it takes to declare a member dead. */
 const SKIPPED_SECONDS = 2;

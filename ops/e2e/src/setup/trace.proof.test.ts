@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
 import { runPatina } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { traceAsCsv } from "../testing/trace.js";
+import { traceAsCsv } from "../testing/trace.ts";
 
 test("a replayed trace leaves the fleet consistent", { timeout: 400_000 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-trace-"));

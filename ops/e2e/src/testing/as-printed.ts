@@ -17,8 +17,8 @@ import {
   until,
 } from "@patina/testkit";
 import { onTestFinished } from "vitest";
-import { startOverHttp } from "./fleets.js";
-import { WITHIN_MS } from "./replicas.js";
+import { startOverHttp } from "./fleets.ts";
+import { WITHIN_MS } from "./replicas.ts";
 
 export const STORE = "file:///var/lib/patina-checkpoints";
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Host, manualBlocks, PATINA, type Service, until } from "@patina/testkit";
-import { WITHIN_MS } from "./replicas.js";
+import { WITHIN_MS } from "./replicas.ts";
 
 /** It listens only at the address of the host's interface, and answers with the host's name. */
 export function startWebServer(host: Host): Service {

@@ -1,7 +1,7 @@
 /** The proof of a wrong clock, which is the same on both of the kit's networks. */
 import type { Fleet, Host } from "@patina/testkit";
 import { expect } from "vitest";
-import { SOON } from "./workers.js";
+import { SOON } from "./workers.ts";
 
 /** One host boots with a clock that is ahead, is set back while it runs, and is corrected. The other keeps the fleet's time. */
 export async function expectOwnClock(fleet: Fleet, wrong: Host, right: Host): Promise<void> {

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { expectThat, type Fleet, type Host, outputOf, type Service, until } from "@patina/testkit";
-import { WITHIN_MS } from "./replicas.js";
+import { WITHIN_MS } from "./replicas.ts";
 
 export const NO_UPDATES = { CHECKPOINT_DISABLE: "1" };
 /** These would ask a cloud's metadata address. */

@@ -13,7 +13,7 @@ import {
   SystemdHosts,
   until,
 } from "@patina/testkit";
-import { ShopViews, SOON } from "./shop-views.js";
+import { ShopViews, SOON } from "./shop-views.ts";
 
 /** The container's first process keeps running the shell commands that the test writes to /own/order. */
 const OBEY = `trap 'exit $STOP_STATUS' TERM

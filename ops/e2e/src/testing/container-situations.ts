@@ -1,8 +1,8 @@
 /** The table of a container's life: what happens to the containers of the app `shop`, and what users must then see. */
 import { existsSync, rmSync } from "node:fs";
 import { type PackagedEngine, until } from "@patina/testkit";
-import type { ContainerOptions, ContainerSite } from "./container-site.js";
-import type { Expected } from "./shop-views.js";
+import type { ContainerOptions, ContainerSite } from "./container-site.ts";
+import type { Expected } from "./shop-views.ts";
 
 type Act = (site: ContainerSite) => unknown;
 

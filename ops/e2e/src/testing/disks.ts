@@ -2,7 +2,7 @@
 import type { SrvRecord } from "node:dns";
 import { Resolver } from "node:dns/promises";
 import { type Fleet, type Host, until } from "@patina/testkit";
-import { WITHIN_MS } from "./replicas.js";
+import { WITHIN_MS } from "./replicas.ts";
 
 const DISK_FINDING = /the disk of \S+ is not writable/;
 /** Some megabytes, so that the room inside the database and its log is soon used up. */

@@ -14,7 +14,7 @@ import {
   untilAll,
   wrongIn,
   wrongNow,
-} from "./failover-lists.js";
+} from "./failover-lists.ts";
 import {
   avoidanceOf,
   farAgents,
@@ -23,7 +23,7 @@ import {
   PROMISED_MS,
   reportSince,
   statesOf,
-} from "./failover-site.js";
+} from "./failover-site.ts";
 
 /** Outlasts the declaration of death, the switch to borrowed lists, and the wait for a roll call. */
 const BLOCKED_MS = 20_000;

@@ -5,7 +5,7 @@ import { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { DNS_DOMAIN, type Host, seconds, until, XdsClient } from "@patina/testkit";
 import { onTestFinished } from "vitest";
-import { WITHIN_MS } from "./replicas.js";
+import { WITHIN_MS } from "./replicas.ts";
 
 /** A machine's port tells its worker: 9000 to 9009 are on the first one, and so on. */
 const WORKERS = ["iad-1", "iad-2", "iad-3", "fra-1"];

@@ -1,8 +1,8 @@
 /** A fleet of First steps on the real network, with apps whose lists show how each host is treated. */
 import { API } from "@patina/contract";
 import { Fleet, type FleetOptions, type Host, seconds, until } from "@patina/testkit";
-import { listOf, listsAt, type Lookup, lookup, portOn, untilAll } from "./failover-lists.js";
-import { WITHIN_MS } from "./replicas.js";
+import { listOf, listsAt, type Lookup, lookup, portOn, untilAll } from "./failover-lists.ts";
+import { WITHIN_MS } from "./replicas.ts";
 
 /** The workers of each app's machines. A fleet leaves out those that it does not have. */
 const APPS = {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { manualBlocks, Runbook, runCommand, type Service, until } from "@patina/testkit";
 import { expect } from "vitest";
-import { type AsPrinted, STORE } from "./as-printed.js";
-import { WITHIN_MS } from "./replicas.js";
+import { type AsPrinted, STORE } from "./as-printed.ts";
+import { WITHIN_MS } from "./replicas.ts";
 
 export const FIRST_HOSTS = { iad: 3, fra: 1 };
 export const ONE_REGION = "first-steps#A fleet on your hosts";

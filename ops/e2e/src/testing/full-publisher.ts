@@ -3,9 +3,9 @@ import { Resolver } from "node:dns/promises";
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, type Host, until } from "@patina/testkit";
-import { untilRefusing } from "./disks.js";
-import { untilConsistent } from "./fleets.js";
-import { WITHIN_MS } from "./replicas.js";
+import { untilRefusing } from "./disks.ts";
+import { untilConsistent } from "./fleets.ts";
+import { WITHIN_MS } from "./replicas.ts";
 
 export const FOUND_WITHIN_MS = 5000;
 

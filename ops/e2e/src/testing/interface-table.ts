@@ -1,5 +1,5 @@
 /** Works out what each interface should say about an app, from the one answer that all of them should agree on. */
-import type { Interface } from "./interface-answers.js";
+import type { Interface } from "./interface-answers.ts";
 
 /**
  * What happens to each app once the fault has begun:

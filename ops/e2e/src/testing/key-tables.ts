@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, type Host, outputOf, succeeds, until } from "@patina/testkit";
-import { WITHIN_MS } from "./replicas.js";
+import { WITHIN_MS } from "./replicas.ts";
 
 const TABLES = `
   CREATE TABLE numbers (k BLOB NOT NULL PRIMARY KEY, v TEXT);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { connect as connectClient } from "@patina/client";
 import { DNS_DOMAIN, type Fleet, type Host, XdsClient } from "@patina/testkit";
 import { onTestFinished } from "vitest";
-import { listOfPorts, type Lookup, lookup } from "./failover-lists.js";
+import { listOfPorts, type Lookup, lookup } from "./failover-lists.ts";
 
 export const UNKNOWN = "unknown";
 

@@ -1,7 +1,7 @@
 /** Checks the lookups that the guide mentions without showing their output. `hello` must run as m-1 in iad and m-2 in fra. */
 import { type DevFleet, outputOf, runCommand } from "@patina/testkit";
 import { expect } from "vitest";
-import { PRINTED_PORTS, UNTIL_SETTLED } from "./guide-reader.js";
+import { PRINTED_PORTS, UNTIL_SETTLED } from "./guide-reader.ts";
 
 const COUNT = "SELECT state, count(*) FROM machines GROUP BY state";
 

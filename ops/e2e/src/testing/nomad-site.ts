@@ -1,8 +1,8 @@
 /** The three Debian hosts of the manual's installation, with a real Nomad under systemd, and no Consul. Nomad asks for no updates. */
 import { must } from "@patina/base";
 import { manualBlocks, type SystemdHost } from "@patina/testkit";
-import { CLOUD_FINGERPRINTS, NO_UPDATES } from "./consul-site.js";
-import { DebianSite, presentPackage, withOwnBucket } from "./debian-site.js";
+import { CLOUD_FINGERPRINTS, NO_UPDATES } from "./consul-site.ts";
+import { DebianSite, presentPackage, withOwnBucket } from "./debian-site.ts";
 
 export const NOMAD_HOSTS = ["iad-1", "iad-2", "iad-3"];
 const SOFTWARE = { packages: ["bind9-dnsutils", "busybox"], installable: ["systemd-resolved"] };

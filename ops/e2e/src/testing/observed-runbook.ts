@@ -1,8 +1,8 @@
 /** Watches a fleet's lookups while a test follows a runbook, and then judges them, the rows and a real request. */
 import { type Finding, type Fleet, type Host, Observer, Runbook } from "@patina/testkit";
 import { expect, onTestFinished, type TestContext } from "vitest";
-import { expectRequestsServed } from "./recovered.js";
-import { expectRows } from "./restores.js";
+import { expectRequestsServed } from "./recovered.ts";
+import { expectRows } from "./restores.ts";
 
 const FIRST_ANSWERS_S = 3;
 /** A region is lost after ten seconds. Restarted agents answer during a part of them, while they catch up. */

@@ -3,7 +3,7 @@ import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, proxyConfig, type RunningTool, startTool, until } from "@patina/testkit";
 import { expect, onTestFinished } from "vitest";
-import { idsAt } from "./lookups.js";
+import { idsAt } from "./lookups.ts";
 
 const SOON = { timeout: 60_000, interval: 500 };
 

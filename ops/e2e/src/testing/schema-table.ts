@@ -6,7 +6,7 @@ import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { type CommandResult, type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { expect } from "vitest";
-import { listedPatina } from "./fleets.js";
+import { listedPatina } from "./fleets.ts";
 
 export const KINDS = ["equal", "wider", "narrower", "both", "conflicting", "absent"] as const;
 export type Kind = (typeof KINDS)[number];

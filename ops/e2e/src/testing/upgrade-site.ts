@@ -1,8 +1,8 @@
 /** Three Debian hosts that run the last release's package, and the packages and traffic with which an upgrade is tried. */
 import { must } from "@patina/base";
 import { type CommandResult, expectThat, LAST_RELEASE, manualBlocks } from "@patina/testkit";
-import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "./debian-site.js";
-import { firstFile } from "./first-steps.js";
+import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "./debian-site.ts";
+import { firstFile } from "./first-steps.ts";
 
 export const HOSTS = ["iad-1", "iad-2", "iad-3"] as const;
 export const STORE = "/mnt/shared/patina";

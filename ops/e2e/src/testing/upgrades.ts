@@ -10,10 +10,10 @@ import {
   untilJoined,
 } from "@patina/testkit";
 import { expect, onTestFinished } from "vitest";
-import { startQuietFleet, untilConsistent } from "./fleets.js";
-import { expectRows, idsOf, put, remove, WITHIN_MS } from "./replicas.js";
-import { untilCheckpointed } from "./restores.js";
-import { HELLO, Rolling } from "./rolling.js";
+import { startQuietFleet, untilConsistent } from "./fleets.ts";
+import { expectRows, idsOf, put, remove, WITHIN_MS } from "./replicas.ts";
+import { untilCheckpointed } from "./restores.ts";
+import { HELLO, Rolling } from "./rolling.ts";
 
 /** A fleet of this release upgrades, and restores from the checkpoints of both releases. */
 export async function expectUpgrade(commit: Release): Promise<void> {

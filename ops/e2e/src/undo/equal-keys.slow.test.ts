@@ -1,9 +1,9 @@
 /** An undo finds each row by its primary key, whatever the key's collation or spelling. */
 import { outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { addKeyTables, keyRows } from "../testing/key-tables.js";
-import { checkpointAt } from "../testing/restores.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { addKeyTables, keyRows } from "../testing/key-tables.ts";
+import { checkpointAt } from "../testing/restores.ts";
 
 test("an undo keeps rows apart whose keys are equal only under a collation", { timeout: 180_000 }, async () => {
   const fleet = await startQuietFleet({ iad: 1 });

@@ -7,9 +7,9 @@ import { dirname, join } from "node:path";
 import { Database } from "@patina/sqlite";
 import { type Fleet, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
-import { untilCheckpointed } from "../testing/restores.js";
-import { agreedRows, outcomesOf } from "../testing/undoing.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
+import { untilCheckpointed } from "../testing/restores.ts";
+import { agreedRows, outcomesOf } from "../testing/undoing.ts";
 
 interface Released {
   readonly checkpoint: string;

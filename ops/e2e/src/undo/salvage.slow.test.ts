@@ -3,8 +3,8 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.ts";
 
 let fleet: Fleet;
 beforeAll(async () => {

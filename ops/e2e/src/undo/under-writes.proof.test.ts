@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { API } from "@patina/contract";
 import { Fleet, FLAWLESS, type Host, Observer, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.js";
+import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.ts";
 
 const ROWS = 10_000;
 /** Thousands of rows in one transaction, on cores that the whole fleet shares. */

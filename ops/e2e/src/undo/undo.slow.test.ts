@@ -5,8 +5,8 @@ import { Database } from "@patina/sqlite";
 import { encodeKey } from "@patina/database";
 import { type Fleet, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { agreedRows, checkpointOf, outcomesOf, startPatina } from "../testing/undoing.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { agreedRows, checkpointOf, outcomesOf, startPatina } from "../testing/undoing.ts";
 
 let fleet: Fleet;
 let shipped: string;

@@ -13,7 +13,7 @@ import {
   until,
 } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
+import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.ts";
 
 const RIGHT_WITHIN_MS = 90_000;
 const INTERFACES = ["endpoints", "dns"] as const;

@@ -1,7 +1,7 @@
 /** Two hosts have one name on the two sides of a cut, or after both were removed. The simulator plays the other histories of names. */
 import { Fleet, type Host, outputOf, until, untilJoined } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 const ORDERS = "_patina_rows__patina_orders";
 

@@ -1,8 +1,8 @@
 /** A worker that returns after its automatic removal writes its rows again. Those of a dead scheduler must not pass. */
 import { Fleet, outputOf } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { leasesOf, putMachines, renewLease } from "../testing/schedulers.js";
-import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
+import { leasesOf, putMachines, renewLease } from "../testing/schedulers.ts";
+import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.ts";
 
 test(
   "a scheduler's lease returns with the rows that the region has dropped",

@@ -8,7 +8,7 @@ import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Host, NO_CREDENTIALS, outputOf, proxyConfig, startTool, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const STEP_WITHIN_MS = 40_000;
 

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { EXIT } from "@patina/base";
 import { Fleet, type Host, outputOf, PATINA, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+import { startQuietFleet } from "../testing/fleets.ts";
+import { expectPassing, machineIds, SOON } from "../testing/workers.ts";
 
 const NAME = "iad-2";
 const [KEPT, ENDED] = [`${NAME}/file/kept`, `${NAME}/file/ended`];

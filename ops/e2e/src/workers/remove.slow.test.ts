@@ -3,9 +3,9 @@ import { API } from "@patina/contract";
 import { hostId } from "@patina/security";
 import { type Fleet, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { joinToken } from "../testing/enrolling.js";
-import { eventsOf } from "../testing/events.js";
-import { startQuietFleet } from "../testing/fleets.js";
+import { joinToken } from "../testing/enrolling.ts";
+import { eventsOf } from "../testing/events.ts";
+import { startQuietFleet } from "../testing/fleets.ts";
 
 const IAD = ["--region", "iad"];
 const WITHIN_MS = 60_000;

@@ -1,7 +1,7 @@
 /** A region of ten workers shrinks to two, and one of these dies. Then it removes the workers that stay away, until one is left. */
 import { Fleet, Observer, outputOf, seconds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { expectPassing, outOf, SOON } from "../testing/workers.js";
+import { expectPassing, outOf, SOON } from "../testing/workers.ts";
 
 const GONE_WITHIN_MS = 15_000;
 

@@ -1,7 +1,7 @@
 /** Without routers, nobody can tell half of a region that the other half has failed, and is not merely cut off. */
 import { Fleet, type Host, outputOf, THREE_HOSTS } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { outOf, SOON } from "../testing/workers.js";
+import { outOf, SOON } from "../testing/workers.ts";
 
 const HOUR_MS = 3_600_000;
 /** Longer than the region's limit and the extra day together. */

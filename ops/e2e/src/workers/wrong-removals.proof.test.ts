@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
+import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.ts";
 
 /**
  * Longer steps make every heartbeat look late, so a second agent publishes. The router then confirms no sole publisher, and no agent

@@ -23,7 +23,7 @@ import {
   until,
   XdsClient,
 } from "@patina/testkit";
-import { Kubelet } from "./kubelet.js";
+import { Kubelet } from "./kubelet.ts";
 
 /** This process, as the pods see it. */
 const HUB = "10.77.0.1";

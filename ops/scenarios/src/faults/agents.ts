@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api";
 import { must, type Rng } from "@patina/base";
 import { type Fleet, type Host, RESTART_AFTER_MS, until, untilEqual } from "@patina/testkit";
-import { Disk } from "./disk.js";
+import { Disk } from "./disk.ts";
 
 export const REGION = "iad";
 /** Longer than an agent keeps a write that waits for the other members, unless it hears none of them. */

@@ -3,8 +3,8 @@ import { heldVersions, type Holdings, NO_HOLDING } from "@patina/base";
 import { type Manifest, manifestHoldings, openObjectStore, readManifest } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import { seconds, until } from "@patina/testkit";
-import { type History, isOn } from "./history.js";
-import { type Agent, REGION, type Region } from "./agents.js";
+import { type History, isOn } from "./history.ts";
+import { type Agent, REGION, type Region } from "./agents.ts";
 
 /** A delta is taken every 10 s. Its upload may take a few seconds more. So much may be missing after a loss. */
 export const CHECKPOINT_WINDOW_MS = 10_000 + 3000;

@@ -1,15 +1,15 @@
 /** Checks the region and the histories of all clients, once the faults are over and no client writes any more. */
 import { seconds, until } from "@patina/testkit";
-import { divergencesAt } from "../runner/divergence.js";
-import { type Rows, rowsAt } from "./clients/client.js";
-import type { Clients } from "./clients/clients.js";
-import type { Follower } from "./clients/follower.js";
-import type { Watcher } from "./clients/watcher.js";
-import type { History } from "./history.js";
-import { waitUntilCovered } from "./checkpoints.js";
-import { verifyFleet } from "./patina.js";
-import type { Region } from "./agents.js";
-import type { Report } from "../runner/report.js";
+import { divergencesAt } from "../runner/divergence.ts";
+import { type Rows, rowsAt } from "./clients/client.ts";
+import type { Clients } from "./clients/clients.ts";
+import type { Follower } from "./clients/follower.ts";
+import type { Watcher } from "./clients/watcher.ts";
+import type { History } from "./history.ts";
+import { waitUntilCovered } from "./checkpoints.ts";
+import { verifyFleet } from "./patina.ts";
+import type { Region } from "./agents.ts";
+import type { Report } from "../runner/report.ts";
 
 const SETTLED_WITHIN_MS = 90_000;
 const WRITE_WINS_WITHIN_MS = 10_000;

@@ -1,9 +1,9 @@
 /** `npm run scenarios -- faults`: real agents under random faults. Exits with 1 if a check fails. */
 import { fileURLToPath } from "node:url";
 import { runInSandbox, whyNoRealNetwork } from "@patina/testkit";
-import { playSeeds, type SeededCommand } from "../runner/command.js";
-import { KINDS } from "./plan.js";
-import type { RunOptions } from "./sandboxed.js";
+import { playSeeds, type SeededCommand } from "../runner/command.ts";
+import { KINDS } from "./plan.ts";
+import type { RunOptions } from "./sandboxed.ts";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 const MINUTES_MAX = 24 * 60;

@@ -2,7 +2,7 @@
 import { AppError, type Holdings, holds } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { until } from "@patina/testkit";
-import type { Agent } from "./agents.js";
+import type { Agent } from "./agents.ts";
 
 /** The version that a write has created. */
 export interface Committed {

@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { type Fleet, succeeds, until } from "@patina/testkit";
-import type { Fault } from "../runner/plan.js";
-import type { Agent, Region } from "./agents.js";
-import type { Losses } from "./losses.js";
-import type { PlannedFault } from "./plan.js";
+import type { Fault } from "../runner/plan.ts";
+import type { Agent, Region } from "./agents.ts";
+import type { Losses } from "./losses.ts";
+import type { PlannedFault } from "./plan.ts";
 
 const CLOCK_OFF_MAX_SECONDS = 8;
 const LOSS_PERCENT = { from: 5, to: 30 };

@@ -3,8 +3,8 @@
  * moment of each loss, so that nothing else is excused.
  */
 import type { Holdings } from "@patina/base";
-import { type History, isKept, isOn, type Write } from "./history.js";
-import type { Agent, Region } from "./agents.js";
+import { type History, isKept, isOn, type Write } from "./history.ts";
+import type { Agent, Region } from "./agents.ts";
 
 export class Losses {
   readonly #region: Region;

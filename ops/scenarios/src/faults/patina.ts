@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { outputOf } from "@patina/testkit";
-import { REGION, type Region } from "./agents.js";
+import { REGION, type Region } from "./agents.ts";
 
 /**
  * The index may have an app that only a lost disk knew. Its region looks every 15 s, and waits for 30 s for changes that may yet arrive,

@@ -1,7 +1,7 @@
 /** A failing run is reduced by leaving faults out, so the other faults must stay as they were. */
 import { expect, test } from "vitest";
-import { chosen } from "../runner/plan.js";
-import { KINDS, planFaults } from "./plan.js";
+import { chosen } from "../runner/plan.ts";
+import { KINDS, planFaults } from "./plan.ts";
 
 const AGENTS = 5;
 const HOUR_MS = 3_600_000;

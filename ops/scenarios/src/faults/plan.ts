@@ -1,6 +1,6 @@
 /** Draws the faults of a run from its seed. */
 import { must, Rng } from "@patina/base";
-import type { Planned } from "../runner/plan.js";
+import type { Planned } from "../runner/plan.ts";
 
 export type Kind = keyof typeof WEIGHTS;
 

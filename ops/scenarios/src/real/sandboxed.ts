@@ -1,11 +1,11 @@
 /** Plays one scenario in a sandbox: starts its region, causes its faults, and checks that no effect of them is left. */
 import { must } from "@patina/base";
 import { expectThat, Fleet, NO_CHECKPOINTS, openRegion, playInSandbox, untilEqual, untilJoined } from "@patina/testkit";
-import { divergencesAt } from "../runner/divergence.js";
-import { Report } from "../runner/report.js";
-import { REAL_SCENARIOS } from "./list.js";
-import type { Stage } from "./scenario.js";
-import { Writer } from "./writer.js";
+import { divergencesAt } from "../runner/divergence.ts";
+import { Report } from "../runner/report.ts";
+import { REAL_SCENARIOS } from "./list.ts";
+import type { Stage } from "./scenario.ts";
+import { Writer } from "./writer.ts";
 
 const WHOLE_WITHIN_MS = 60_000;
 

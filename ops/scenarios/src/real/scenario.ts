@@ -1,6 +1,6 @@
 /** A fault of real machines, played on real agents in a sandbox. */
 import type { Fleet, Host } from "@patina/testkit";
-import type { Writer } from "./writer.js";
+import type { Writer } from "./writer.ts";
 
 export interface Scenario {
   readonly name: string;

@@ -3,15 +3,15 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { messageOf } from "@patina/base";
 import { type Fleet, type Host, until } from "@patina/testkit";
-import { NEAR } from "../single-faults/cases.js";
-import { sharedMs } from "../single-faults/host/order.js";
-import type { Stage } from "../single-faults/stage.js";
-import { AgentWatch } from "./agent-watch.js";
-import type { Attempt, Series } from "./attempts.js";
-import { type Clients, WRITTEN_APP, writtenId } from "./clients.js";
-import { BAD_PORT, pauseOf, type Run } from "./judge.js";
-import { problemsOfRestarts } from "./trouble-judge.js";
-import type { TroubledRegion } from "./troubles.js";
+import { NEAR } from "../single-faults/cases.ts";
+import { sharedMs } from "../single-faults/host/order.ts";
+import type { Stage } from "../single-faults/stage.ts";
+import { AgentWatch } from "./agent-watch.ts";
+import type { Attempt, Series } from "./attempts.ts";
+import { type Clients, WRITTEN_APP, writtenId } from "./clients.ts";
+import { BAD_PORT, pauseOf, type Run } from "./judge.ts";
+import { problemsOfRestarts } from "./trouble-judge.ts";
+import type { TroubledRegion } from "./troubles.ts";
 
 /** Covers an agent's pause between two attempts, and the turns of a whole line. */
 const FOLLOW_WITHIN_MS = 180_000;

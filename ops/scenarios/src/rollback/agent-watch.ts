@@ -1,9 +1,9 @@
 /** Polls the workers' agents, and records how each of them goes through a rollback. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Host, Readiness } from "@patina/testkit";
-import { sharedMs } from "../single-faults/host/order.js";
-import type { Sample } from "./trouble-judge.js";
-import { WITNESS_APP } from "./troubles.js";
+import { sharedMs } from "../single-faults/host/order.ts";
+import type { Sample } from "./trouble-judge.ts";
+import { WITNESS_APP } from "./troubles.ts";
 
 const POLL_MS = 400;
 const RESPONSE_WITHIN_MS = 5000;

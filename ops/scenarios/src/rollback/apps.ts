@@ -8,9 +8,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Fleet, type Host, type Service, succeeds, until } from "@patina/testkit";
-import { NEAR } from "../single-faults/cases.js";
-import { ask } from "../single-faults/host/ask.js";
-import { BAD_PORT, UNLEASED_APPS } from "./judge.js";
+import { NEAR } from "../single-faults/cases.ts";
+import { ask } from "../single-faults/host/ask.ts";
+import { BAD_PORT, UNLEASED_APPS } from "./judge.ts";
 
 const WITHIN_MS = 120_000;
 const MACHINES_PER_SCHEDULER = 2;

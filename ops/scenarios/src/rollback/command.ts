@@ -3,8 +3,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { buildRelease, LAST_RELEASE, needsRealNetwork, needsRelease, runInSandbox } from "@patina/testkit";
-import type { RollbackOrder } from "./play.js";
-import { POSITIONS, TROUBLE_NAMES, type TroubleOrder } from "./troubles.js";
+import type { RollbackOrder } from "./play.ts";
+import { POSITIONS, TROUBLE_NAMES, type TroubleOrder } from "./troubles.ts";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased]

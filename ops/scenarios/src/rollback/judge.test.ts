@@ -1,8 +1,8 @@
 /** The verdict on a rollback fails for each flaw that a user would notice. */
 import { expect, test } from "vitest";
-import type { Outcome, Series } from "./attempts.js";
-import { BAD_PORT, outcomeOfLookup, problemsOf, reportOf, type Run } from "./judge.js";
-import { problemsOfRestarts, type Sample, type Trouble } from "./trouble-judge.js";
+import type { Outcome, Series } from "./attempts.ts";
+import { BAD_PORT, outcomeOfLookup, problemsOf, reportOf, type Run } from "./judge.ts";
+import { problemsOfRestarts, type Sample, type Trouble } from "./trouble-judge.ts";
 
 /** One attempt a second for a minute. Those from second `from` to second `to` have this outcome. */
 function series(kind: Series["kind"], outcome: Outcome, from: number, to = from, length = 60): Series {

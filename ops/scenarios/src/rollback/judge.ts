@@ -1,6 +1,6 @@
 /** Turns what the clients saw during a rollback into its figures and its verdict. */
-import type { Span } from "../single-faults/judge.js";
-import { type Attempt, type Flaw, FLAWS, type Outcome, PICK_UP_MS, seconds, type Series } from "./attempts.js";
+import type { Span } from "../single-faults/judge.ts";
+import { type Attempt, type Flaw, FLAWS, type Outcome, PICK_UP_MS, seconds, type Series } from "./attempts.ts";
 import {
   figuresOfTrouble,
   isExcused,
@@ -8,7 +8,7 @@ import {
   isLastingByDesign,
   problemsOfTrouble,
   type Trouble,
-} from "./trouble-judge.js";
+} from "./trouble-judge.ts";
 
 /** The bad data sends traffic to this port, on which nothing listens. */
 export const BAD_PORT = 9;

@@ -1,11 +1,11 @@
 /** Collects the attempts of all clients, and ends their measurement. */
 import { succeeds, until } from "@patina/testkit";
-import { APP, sharedMs } from "../single-faults/host/order.js";
-import { flawOf, type Request } from "../single-faults/judge.js";
-import type { Stage } from "../single-faults/stage.js";
-import type { Attempt, Series } from "./attempts.js";
-import type { Clients } from "./clients.js";
-import { QUIET_MS } from "./judge.js";
+import { APP, sharedMs } from "../single-faults/host/order.ts";
+import { flawOf, type Request } from "../single-faults/judge.ts";
+import type { Stage } from "../single-faults/stage.ts";
+import type { Attempt, Series } from "./attempts.ts";
+import type { Clients } from "./clients.ts";
+import { QUIET_MS } from "./judge.ts";
 
 /** How long the clients go on after the command. The minimum outlasts a lease, and the maximum a registrar's full pass. */
 export const WATCH = { minMs: 15_000, maxMs: 45_000 } as const;

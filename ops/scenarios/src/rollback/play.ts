@@ -1,18 +1,18 @@
 /** Takes a checkpoint of the region of three, changes its apps, writes bad data, and rolls it back while requests flow. */
 import { loadavg } from "node:os";
 import { type Fleet, outputOf, until } from "@patina/testkit";
-import { NEAR } from "../single-faults/cases.js";
-import { sharedMs } from "../single-faults/host/order.js";
-import { untilCalm } from "../single-faults/play.js";
-import { Stage, type StageOrder } from "../single-faults/stage.js";
-import { faultsAfter } from "./aftermath.js";
-import { Apps } from "./apps.js";
-import type { Series } from "./attempts.js";
-import { Clients } from "./clients.js";
-import type { Run } from "./judge.js";
-import { seriesSince, WATCH, watchUntilQuiet } from "./measurement.js";
-import { TroubledRollback } from "./troubled-rollback.js";
-import { TroubledRegion, type TroubleOrder } from "./troubles.js";
+import { NEAR } from "../single-faults/cases.ts";
+import { sharedMs } from "../single-faults/host/order.ts";
+import { untilCalm } from "../single-faults/play.ts";
+import { Stage, type StageOrder } from "../single-faults/stage.ts";
+import { faultsAfter } from "./aftermath.ts";
+import { Apps } from "./apps.ts";
+import type { Series } from "./attempts.ts";
+import { Clients } from "./clients.ts";
+import type { Run } from "./judge.ts";
+import { seriesSince, WATCH, watchUntilQuiet } from "./measurement.ts";
+import { TroubledRollback } from "./troubled-rollback.ts";
+import { TroubledRegion, type TroubleOrder } from "./troubles.ts";
 
 const SET_UP_WITHIN_MS = 300_000;
 const CALM_MS = 3000;

@@ -1,8 +1,8 @@
 /** Plays the rollback in the sandbox that the real network needs, and prints its figures and its verdict. */
 import { playInSandbox } from "@patina/testkit";
-import { Report } from "../runner/report.js";
-import { problemsOf, reportOf } from "./judge.js";
-import { playRollback, type RollbackOrder } from "./play.js";
+import { Report } from "../runner/report.ts";
+import { problemsOf, reportOf } from "./judge.ts";
+import { playRollback, type RollbackOrder } from "./play.ts";
 
 const order = JSON.parse(process.argv[2] ?? "") as RollbackOrder;
 const trouble = order.trouble === undefined ? "" : ` with the trouble ${order.trouble.name}`;

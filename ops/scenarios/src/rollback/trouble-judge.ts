@@ -1,8 +1,8 @@
 /** The rules and figures for a rollback in which some workers cannot take their turn. */
 import type { Readiness } from "@patina/testkit";
-import { APP } from "../single-faults/host/order.js";
-import { type Attempt, PICK_UP_MS, seconds, type Series } from "./attempts.js";
-import type { TroubleName } from "./troubles.js";
+import { APP } from "../single-faults/host/order.ts";
+import { type Attempt, PICK_UP_MS, seconds, type Series } from "./attempts.ts";
+import type { TroubleName } from "./troubles.ts";
 
 /** The exit status of `agent-unreachable`. */
 const UNREACHABLE_STATUS = 4;

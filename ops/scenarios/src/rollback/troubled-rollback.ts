@@ -11,15 +11,15 @@ import {
   succeeds,
   until,
 } from "@patina/testkit";
-import { sharedMs } from "../single-faults/host/order.js";
-import type { Stage } from "../single-faults/stage.js";
-import { AgentWatch } from "./agent-watch.js";
-import type { Apps } from "./apps.js";
-import type { Clients } from "./clients.js";
-import type { Run } from "./judge.js";
-import { seriesSince, WATCH, watchUntilQuiet } from "./measurement.js";
-import { COMMAND_ENDS_WITHIN_MS, isLastingByDesign, settledMsOf, type Trouble, unlistedMsOf } from "./trouble-judge.js";
-import { namesOf, type TroubledRegion } from "./troubles.js";
+import { sharedMs } from "../single-faults/host/order.ts";
+import type { Stage } from "../single-faults/stage.ts";
+import { AgentWatch } from "./agent-watch.ts";
+import type { Apps } from "./apps.ts";
+import type { Clients } from "./clients.ts";
+import type { Run } from "./judge.ts";
+import { seriesSince, WATCH, watchUntilQuiet } from "./measurement.ts";
+import { COMMAND_ENDS_WITHIN_MS, isLastingByDesign, settledMsOf, type Trouble, unlistedMsOf } from "./trouble-judge.ts";
+import { namesOf, type TroubledRegion } from "./troubles.ts";
 
 const COMMIT_WITHIN_MS = 120_000;
 /** An agent gives up on settling after three minutes. */

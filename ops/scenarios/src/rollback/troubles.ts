@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, rendezvous } from "@patina/base";
 import type { Host } from "@patina/testkit";
-import { NEAR } from "../single-faults/cases.js";
-import type { Stage } from "../single-faults/stage.js";
+import { NEAR } from "../single-faults/cases.ts";
+import type { Stage } from "../single-faults/stage.ts";
 
 export const TROUBLE_NAMES = ["full-disk", "full-disks", "old-secret", "dead-host"] as const;
 export type TroubleName = (typeof TROUBLE_NAMES)[number];

@@ -1,7 +1,7 @@
 /** The command line of a run that draws its events from a seed: `faults` and `year`. */
 import { parseArgs, type ParseArgsConfig } from "node:util";
 import { messageOf } from "@patina/base";
-import type { Choice } from "./plan.js";
+import type { Choice } from "./plan.ts";
 
 const INTERRUPTED = 130;
 const OPTIONS = {

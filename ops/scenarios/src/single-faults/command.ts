@@ -6,11 +6,11 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
 import { buildRelease, hasRelease, LAST_RELEASE, needsRealNetwork, runInSandbox, STRACE } from "@patina/testkit";
-import { type Case, TITLES } from "./cases.js";
-import { type Run, verdictOf } from "./judge.js";
-import { FLEETS, LAYOUTS } from "./layouts.js";
-import type { TableOrder } from "./play.js";
-import { markdownOf } from "./table.js";
+import { type Case, TITLES } from "./cases.ts";
+import { type Run, verdictOf } from "./judge.ts";
+import { FLEETS, LAYOUTS } from "./layouts.ts";
+import type { TableOrder } from "./play.ts";
+import { markdownOf } from "./table.ts";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 const RELEASES = ["current", "last", "mixed"] as const;

@@ -5,9 +5,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { messageOf, must, Rng } from "@patina/base";
 import { expectThat, type Fleet, type Host, startProgram, STRACE, until } from "@patina/testkit";
-import { BLOCKED_MS, type FaultName, FLAP, GLOBAL, NEAR } from "./cases.js";
-import { CRASH_SIGNAL, sharedMs } from "./host/order.js";
-import type { Stage } from "./stage.js";
+import { BLOCKED_MS, type FaultName, FLAP, GLOBAL, NEAR } from "./cases.ts";
+import { CRASH_SIGNAL, sharedMs } from "./host/order.ts";
+import type { Stage } from "./stage.ts";
 
 const SYNC_MS = 2000;
 /** When the scenario checks which threads of a blocked agent are stopped. */

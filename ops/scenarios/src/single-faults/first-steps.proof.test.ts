@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { thisPartOf } from "@patina/base/testing";
 import { needsRealNetwork, runCommand, STRACE } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { FIRST_STEPS_CASES } from "./cases.js";
+import { FIRST_STEPS_CASES } from "./cases.ts";
 
 const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
 const NEEDED = needsRealNetwork("haproxy", "ss", STRACE);

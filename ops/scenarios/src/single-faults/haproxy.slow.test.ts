@@ -1,7 +1,7 @@
 /** The scenario can use the HAProxy configuration that the guide has today. */
 import { manualBlocks } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { portOf, withResolvers } from "./haproxy.js";
+import { portOf, withResolvers } from "./haproxy.ts";
 
 const [GUIDE = ""] = manualBlocks("integrate/proxies#haproxy", "haproxy");
 

@@ -1,6 +1,6 @@
 /** From requests to cells, to the verdict, and to the tables. */
 import { expect, test } from "vitest";
-import { CASES, FIRST_STEPS_CASES, TITLES } from "./cases.js";
+import { CASES, FIRST_STEPS_CASES, TITLES } from "./cases.ts";
 import {
   cellOf,
   type Client,
@@ -11,8 +11,8 @@ import {
   type Run,
   tally,
   verdictOf,
-} from "./judge.js";
-import { lineOf, markdownOf } from "./table.js";
+} from "./judge.ts";
+import { lineOf, markdownOf } from "./table.ts";
 
 const HOSTS = ["iad-1", "iad-2", "fra-1", "fra-2", "syd-1"];
 const CALLERS = HOSTS.flatMap((host) => CLIENTS.map((client) => ({ host, client })));

@@ -1,7 +1,7 @@
 /** Turns requests into the cells of the table, and cells into the verdict. */
 import { must } from "@patina/base";
-import { type Case, CASES, FAR_CALLERS, FIRST_STEPS_CASES, GOAL_SECONDS, NEAR, OTHER, type Target } from "./cases.js";
-import type { FleetName } from "./layouts.js";
+import { type Case, CASES, FAR_CALLERS, FIRST_STEPS_CASES, GOAL_SECONDS, NEAR, OTHER, type Target } from "./cases.ts";
+import type { FleetName } from "./layouts.ts";
 
 /** In the order in which a cell shows them. */
 export const CLIENTS = ["example proxy", "HAProxy", "plain DNS client"] as const;

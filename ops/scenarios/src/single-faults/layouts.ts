@@ -1,6 +1,6 @@
 /** The fleets on which the scenario runs, and where their machines and clients are. */
 import { type FleetOptions, THREE_HOSTS, TWO_REGIONS } from "@patina/testkit";
-import { type Case, CASES, FAR_CALLERS, FIRST_STEPS_CASES, GLOBAL, NEAR, OTHER, PROXY_HOST } from "./cases.js";
+import { type Case, CASES, FAR_CALLERS, FIRST_STEPS_CASES, GLOBAL, NEAR, OTHER, PROXY_HOST } from "./cases.ts";
 
 export interface Layout {
   readonly options: FleetOptions;

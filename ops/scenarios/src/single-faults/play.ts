@@ -3,13 +3,13 @@ import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { type Host, runPatina, until, untilJoined } from "@patina/testkit";
-import { type Case, FAR_CALLERS, GLOBAL } from "./cases.js";
-import { FAULTS, type Ongoing } from "./faults.js";
-import { APP, sharedMs } from "./host/order.js";
-import { caseNamed, flawOf, isDecided, problemsOf, type Result, type Run, tally } from "./judge.js";
-import { Stage, type StageOrder } from "./stage.js";
-import { lineOf } from "./table.js";
-import { findVictim } from "./victims.js";
+import { type Case, FAR_CALLERS, GLOBAL } from "./cases.ts";
+import { FAULTS, type Ongoing } from "./faults.ts";
+import { APP, sharedMs } from "./host/order.ts";
+import { caseNamed, flawOf, isDecided, problemsOf, type Result, type Run, tally } from "./judge.ts";
+import { Stage, type StageOrder } from "./stage.ts";
+import { lineOf } from "./table.ts";
+import { findVictim } from "./victims.ts";
 
 const LOOK_EVERY_MS = 1000;
 /** The fleet has recovered once all requests have been right for so long. */

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { monotonicMs } from "@patina/system";
 import { playInSandbox } from "@patina/testkit";
-import type { Run } from "./judge.js";
-import { playTable, type TableOrder } from "./play.js";
+import type { Run } from "./judge.ts";
+import { playTable, type TableOrder } from "./play.ts";
 
 const order = JSON.parse(process.argv[2] ?? "") as TableOrder;
 

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, patinaCommand, type Service } from "@patina/testkit";
-import { GLOBAL } from "./cases.js";
-import { guideConfigOf, portOf, withResolvers } from "./haproxy.js";
-import { APP, type HostOrder, META_FILE } from "./host/order.js";
-import { type Caller, CLIENTS, type Run } from "./judge.js";
-import { type Layout, LAYOUTS } from "./layouts.js";
-import { Traffic } from "./traffic.js";
+import { GLOBAL } from "./cases.ts";
+import { guideConfigOf, portOf, withResolvers } from "./haproxy.ts";
+import { APP, type HostOrder, META_FILE } from "./host/order.ts";
+import { type Caller, CLIENTS, type Run } from "./judge.ts";
+import { type Layout, LAYOUTS } from "./layouts.ts";
+import { Traffic } from "./traffic.ts";
 
 const PROGRAM = fileURLToPath(new URL("./host/program.js", import.meta.url));
 const HAPROXY_RESOLVERS = 2;

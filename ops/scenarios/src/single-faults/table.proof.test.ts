@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { needsAll, thisPartOf } from "@patina/base/testing";
 import { LAST_RELEASE, needsRealNetwork, needsRelease, runCommand, STRACE } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { CASES } from "./cases.js";
+import { CASES } from "./cases.ts";
 
 const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
 const NEEDED = needsAll(needsRealNetwork("haproxy", "ss", STRACE), needsRelease(LAST_RELEASE));

@@ -8,8 +8,8 @@ import {
   NEAR,
   OTHER,
   TITLES,
-} from "./cases.js";
-import { caseNamed, cellOf, CLIENTS, isExcused, isVictim, regionOf, type Result, type Run } from "./judge.js";
+} from "./cases.ts";
+import { caseNamed, cellOf, CLIENTS, isExcused, isVictim, regionOf, type Result, type Run } from "./judge.ts";
 
 /** Chooses the hosts whose clients a column shows. */
 type Column = (result: Result, host: string) => boolean;

@@ -1,7 +1,7 @@
 /** Collects what the workers' programs have printed. */
 import { closeSync, openSync, readSync } from "node:fs";
-import type { Line } from "./host/order.js";
-import type { Caller, Request } from "./judge.js";
+import type { Line } from "./host/order.ts";
+import type { Caller, Request } from "./judge.ts";
 
 const CHUNK_BYTES = 65_536;
 

@@ -1,7 +1,7 @@
 /** Finds the host that has a case's role at present. */
 import { must } from "@patina/base";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
-import { APP_HOST, FAR_CALLERS, GLOBAL, NEAR, OTHER, PROXY_HOST, type Target } from "./cases.js";
+import { APP_HOST, FAR_CALLERS, GLOBAL, NEAR, OTHER, PROXY_HOST, type Target } from "./cases.ts";
 
 /** More than the probes of a router that is not in use. Each step of the deploy sends more. */
 const IN_USE_BYTES = 1000;

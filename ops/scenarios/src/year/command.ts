@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildRelease, hasRelease, runInSandbox, whyNoRealNetwork } from "@patina/testkit";
-import { playSeeds, type SeededCommand } from "../runner/command.js";
-import { chosen } from "../runner/plan.js";
-import { copyPackage, installPackage } from "./package.js";
-import { type Episode, OPERATIONS, planShortYear, planYear } from "./plan.js";
-import type { YearOrder } from "./year.js";
+import { playSeeds, type SeededCommand } from "../runner/command.ts";
+import { chosen } from "../runner/plan.ts";
+import { copyPackage, installPackage } from "./package.ts";
+import { type Episode, OPERATIONS, planShortYear, planYear } from "./plan.ts";
+import type { YearOrder } from "./year.ts";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 

@@ -1,12 +1,12 @@
 /** Lets the days before an episode pass, in peace or while an accident lasts. */
 import { setTimeout as delay } from "node:timers/promises";
-import { fromNowOn } from "./accidents/happening.js";
-import { playAccident } from "./accidents/play.js";
-import type { Allowance } from "./checks/verdicts.js";
-import { DELAYS_MS } from "./delays.js";
-import { replaceMachines } from "./operations/apps.js";
-import type { PlannedAccident } from "./plan.js";
-import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
+import { fromNowOn } from "./accidents/happening.ts";
+import { playAccident } from "./accidents/play.ts";
+import type { Allowance } from "./checks/verdicts.ts";
+import { DELAYS_MS } from "./delays.ts";
+import { replaceMachines } from "./operations/apps.ts";
+import type { PlannedAccident } from "./plan.ts";
+import { LARGE_APP, type Scene, workersOf, type World } from "./world.ts";
 
 /** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
 const JUMPS = 3;

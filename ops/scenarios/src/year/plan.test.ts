@@ -1,8 +1,8 @@
 /** What the seeds of a year draw. */
 import { LAST_RELEASE } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { chosen } from "../runner/plan.js";
-import { ACCIDENTS, DAYS, LASTING, OPERATIONS, planYear } from "./plan.js";
+import { chosen } from "../runner/plan.ts";
+import { ACCIDENTS, DAYS, LASTING, OPERATIONS, planYear } from "./plan.ts";
 
 const YEARS = Array.from({ length: 20 }, (_, n) => planYear(n + 1));
 

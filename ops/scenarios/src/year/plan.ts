@@ -1,7 +1,7 @@
 /** Draws a year from its seed, before it starts: what operators do, which accidents meet them, and how many days lie between. */
 import { must, Rng } from "@patina/base";
 import { LAST_RELEASE, type Release } from "@patina/testkit";
-import type { Planned } from "../runner/plan.js";
+import type { Planned } from "../runner/plan.ts";
 
 export const OPERATIONS = [
   "upgrade",

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { messageOf } from "@patina/base";
 import { playInSandbox, scheduleHostsTogether } from "@patina/testkit";
-import { Report } from "../runner/report.js";
-import { playYear, type YearOrder } from "./year.js";
+import { Report } from "../runner/report.ts";
+import { playYear, type YearOrder } from "./year.ts";
 
 /** This gives a session about nine times the usual share of busy cores: one for each host, and one for the checks. */
 const FLEET_NICENESS = -10;

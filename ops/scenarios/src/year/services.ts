@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Fleet, type Host, patinaIn, Service, succeeds, until } from "@patina/testkit";
-import { WITHIN_MS } from "./delays.js";
+import { WITHIN_MS } from "./delays.ts";
 
 /** The app of the guide's configurations for proxies. */
 export const SERVED_APP = "hello";

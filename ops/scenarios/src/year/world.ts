@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { EXIT } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type CommandResult, expectThat, type Fleet, type Host, type Machine, seconds, until } from "@patina/testkit";
-import type { Credentials } from "./checks/credentials.js";
-import type { HurtApps } from "./checks/hurt-apps.js";
-import type { Ledger } from "./checks/ledger.js";
-import type { Proxy } from "./checks/proxy.js";
-import type { Allowance, Verdicts, WrongEndpoint } from "./checks/verdicts.js";
-import { DELAYS_MS, WITHIN_MS } from "./delays.js";
-import type { Accident } from "./plan.js";
-import type { Services } from "./services.js";
+import type { Credentials } from "./checks/credentials.ts";
+import type { HurtApps } from "./checks/hurt-apps.ts";
+import type { Ledger } from "./checks/ledger.ts";
+import type { Proxy } from "./checks/proxy.ts";
+import type { Allowance, Verdicts, WrongEndpoint } from "./checks/verdicts.ts";
+import { DELAYS_MS, WITHIN_MS } from "./delays.ts";
+import type { Accident } from "./plan.ts";
+import type { Services } from "./services.ts";
 
 /** The regions that operations and accidents hit, the nearest to the routers and the proxy first. */
 export const REGIONS = ["iad", "fra"] as const;

@@ -3,23 +3,23 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, Rng } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { DEFAULT_APP, Fleet, S3_PROGRAMS } from "@patina/testkit";
-import { playAccident } from "./accidents/play.js";
-import { Credentials } from "./checks/credentials.js";
-import { Observers } from "./checks/endpoints.js";
-import { HurtApps } from "./checks/hurt-apps.js";
-import { Ledger, LEDGER_TABLE } from "./checks/ledger.js";
-import { auditMachines } from "./checks/machine-rows.js";
-import { Proxy } from "./checks/proxy.js";
-import { StatusCheck } from "./checks/status.js";
-import { Verdicts } from "./checks/verdicts.js";
-import { passDuring, passQuietly } from "./days.js";
-import { DELAYS_MS, WITHIN_MS } from "./delays.js";
-import { changeSchema, deploy, editSchema, move, startOwnApp } from "./operations/apps.js";
-import { autoscale, drain, drainRegion, replaceRouters, upgrade } from "./operations/hosts.js";
-import { renew, revoke, rotateKeys } from "./operations/keys.js";
-import { restore, rollBack, undo } from "./operations/recovery.js";
-import { DAYS, type Episode, type Operation, type PlannedAccident } from "./plan.js";
-import { SERVED_PORT, Services } from "./services.js";
+import { playAccident } from "./accidents/play.ts";
+import { Credentials } from "./checks/credentials.ts";
+import { Observers } from "./checks/endpoints.ts";
+import { HurtApps } from "./checks/hurt-apps.ts";
+import { Ledger, LEDGER_TABLE } from "./checks/ledger.ts";
+import { auditMachines } from "./checks/machine-rows.ts";
+import { Proxy } from "./checks/proxy.ts";
+import { StatusCheck } from "./checks/status.ts";
+import { Verdicts } from "./checks/verdicts.ts";
+import { passDuring, passQuietly } from "./days.ts";
+import { DELAYS_MS, WITHIN_MS } from "./delays.ts";
+import { changeSchema, deploy, editSchema, move, startOwnApp } from "./operations/apps.ts";
+import { autoscale, drain, drainRegion, replaceRouters, upgrade } from "./operations/hosts.ts";
+import { renew, revoke, rotateKeys } from "./operations/keys.ts";
+import { restore, rollBack, undo } from "./operations/recovery.ts";
+import { DAYS, type Episode, type Operation, type PlannedAccident } from "./plan.ts";
+import { SERVED_PORT, Services } from "./services.ts";
 import {
   BYSTANDERS_REGION,
   bystandersWorker,
@@ -32,7 +32,7 @@ import {
   type Scene,
   workersOf,
   type World,
-} from "./world.js";
+} from "./world.ts";
 
 const PLAY: Readonly<Record<Operation, (scene: Scene, rng: Rng) => Promise<void>>> = {
   upgrade,

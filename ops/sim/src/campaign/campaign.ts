@@ -1,7 +1,7 @@
 /** Runs many seeds in a few threads. Each thread takes every n-th seed, and reports results as they are ready. */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { Outcome, SIMULATIONS } from "../run/simulation.js";
+import type { Outcome, SIMULATIONS } from "../run/simulation.ts";
 
 export interface Campaign {
   readonly what: keyof typeof SIMULATIONS;

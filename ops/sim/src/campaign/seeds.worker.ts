@@ -1,8 +1,8 @@
 /** Runs the seeds of one thread. */
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "@patina/base";
-import { SIMULATIONS } from "../run/simulation.js";
-import type { Share } from "./campaign.js";
+import { SIMULATIONS } from "../run/simulation.ts";
+import type { Share } from "./campaign.ts";
 
 const { what, from, end, step, isTwice } = workerData as Share;
 const port = must(parentPort, "a parent");

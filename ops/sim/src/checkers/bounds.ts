@@ -1,7 +1,7 @@
 /** B2: queues stay within their limits, however slow a member is. */
 import { testAgentConfig } from "@patina/replication";
-import type { Machine } from "../machine/machine.js";
-import type { World } from "../world/world.js";
+import type { Machine } from "../machine/machine.ts";
+import type { World } from "../world/world.ts";
 
 const { gossip, peerWindowBytes } = testAgentConfig;
 /** The largest change that a simulated client writes, with room for its header. */

@@ -9,11 +9,11 @@
  *   H  clocks      history.ts     H1 at every commit and apply
  *   S  strangers   intruders.ts   S1 at every connection
  */
-import type { World } from "../world/world.js";
-import { checkBounds } from "./bounds.js";
-import { checkConverged, checkDigests, checkHoldings, checkRows } from "./data.js";
-import { checkEnlisted, checkFalseDeaths, checkMember, checkMembers } from "../world/members.js";
-import { checkOwners } from "./owners.js";
+import type { World } from "../world/world.ts";
+import { checkBounds } from "./bounds.ts";
+import { checkConverged, checkDigests, checkHoldings, checkRows } from "./data.ts";
+import { checkEnlisted, checkFalseDeaths, checkMember, checkMembers } from "../world/members.ts";
+import { checkOwners } from "./owners.ts";
 
 /** Checks one running node in turn, and the digests of all. Problems are recorded in the history. */
 export function checkNow(world: World, turn: number): void {

@@ -4,9 +4,9 @@
  */
 import { type Holdings, holdingsHash, holdsUpTo, must, NO_HOLDING, originNode, type SqlValue } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { Machine } from "../machine/machine.js";
-import { TABLE_COLUMNS } from "../machine/schema.js";
-import type { World } from "../world/world.js";
+import type { Machine } from "../machine/machine.ts";
+import { TABLE_COLUMNS } from "../machine/schema.ts";
+import type { World } from "../world/world.ts";
 
 /** C2, always: running nodes that hold the same versions have the same digest. */
 export function checkDigests({ machines, history }: World): void {

@@ -3,7 +3,7 @@
  * record.
  */
 import { must } from "@patina/base";
-import type { World } from "../world/world.js";
+import type { World } from "../world/world.ts";
 
 /** O1 and O2, at the end: the row shows its latest epoch, and two owners of one epoch are on record. */
 export function checkOwners({ history, core }: World): string[] {

@@ -2,9 +2,9 @@
 import type { AgentEvent, NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import { frameKind } from "@patina/gossip";
 import type { MembershipConfig, MembershipTimer } from "@patina/membership";
-import { isOptionalFrame } from "./newer-release.js";
-import { MessagePaths } from "./message-paths.js";
-import type { PathName } from "./paths.js";
+import { isOptionalFrame } from "./newer-release.ts";
+import { MessagePaths } from "./message-paths.ts";
+import type { PathName } from "./paths.ts";
 
 export class Coverage {
   readonly seen = new Set<PathName>();

@@ -5,8 +5,8 @@
 import type { NodeId } from "@patina/base";
 import type { NodeEffect, NodeInput } from "@patina/replication";
 import { decodeDatagram, type Message, type TextLimits } from "@patina/membership";
-import { SIM_CLUSTER } from "../cluster.js";
-import type { PathName } from "./paths.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import type { PathName } from "./paths.ts";
 
 const MESSAGE_PATHS: Partial<Record<Message["kind"], PathName>> = {
   "relayed-ack": "a probe was answered through a helper",

@@ -1,5 +1,5 @@
 /** Counts how many seeds took each rare path. */
-import { PATHS } from "./paths.js";
+import { PATHS } from "./paths.ts";
 
 export class Tally {
   readonly #paths: readonly string[];

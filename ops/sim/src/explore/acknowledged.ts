@@ -1,6 +1,6 @@
 /** The record of acknowledged writes that `check.ts` judges a healed world by. */
 import { type Change, holds, type Stamp } from "@patina/base";
-import type { ExploredStore } from "./explored-store.js";
+import type { ExploredStore } from "./explored-store.ts";
 
 export interface WrittenText {
   readonly key: string;

@@ -1,8 +1,8 @@
 /** Checks a world in which every fault is healed and every message has arrived. */
 import { compareStamps } from "@patina/base";
-import type { AcknowledgedWrite } from "./acknowledged.js";
-import type { ExploredStore } from "./explored-store.js";
-import type { World } from "./world.js";
+import type { AcknowledgedWrite } from "./acknowledged.ts";
+import type { ExploredStore } from "./explored-store.ts";
+import type { World } from "./world.ts";
 
 /** Returns the problems, the worst first. */
 export function problemsOf(world: World): string[] {

@@ -1,6 +1,6 @@
 /** Lists the possible next steps within the limits of a scope. */
-import { rowsIn } from "./steps.js";
-import type { World } from "./world.js";
+import { rowsIn } from "./steps.ts";
+import type { World } from "./world.ts";
 
 /** What to explore: the number of agents, the steps before, and how often each kind of step may happen. */
 export interface Scope {

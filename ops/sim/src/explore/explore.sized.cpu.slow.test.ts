@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { sized } from "@patina/base/testing";
 import { describe, expect, test } from "vitest";
-import { replay } from "./replay.js";
+import { replay } from "./replay.ts";
 
 type History = readonly [what: string, history: string, limits: Readonly<Record<string, number>>];
 

@@ -1,12 +1,12 @@
 /** One cluster of real agents as the search explores it, with the stores in memory. */
-import { problemsOf } from "./check.js";
-import { choicesOf, type Scope } from "./choices.js";
-import { beginExploring } from "./controlled-chance.js";
-import { ExploredModelStore } from "./explored-store.js";
-import type { Explorable } from "./search.js";
-import { copyNode, copyOf, fingerprintOf } from "./state.js";
-import { heal, PASSES_MAX, settle, takeStep } from "./steps.js";
-import { World } from "./world.js";
+import { problemsOf } from "./check.ts";
+import { choicesOf, type Scope } from "./choices.ts";
+import { beginExploring } from "./controlled-chance.ts";
+import { ExploredModelStore } from "./explored-store.ts";
+import type { Explorable } from "./search.ts";
+import { copyNode, copyOf, fingerprintOf } from "./state.ts";
+import { heal, PASSES_MAX, settle, takeStep } from "./steps.ts";
+import { World } from "./world.ts";
 
 export function exploredCluster(scope: Scope): Explorable<World> {
   return {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Hlc, OriginId, Write, WriteOutcome } from "@patina/base";
 import { adoptImage, convertToImage, ReplicatedDatabase } from "@patina/database";
-import { databaseId, type OpenOptions, type Saved, type SeenRow, type ExploredStore } from "./explored-store.js";
+import { databaseId, type OpenOptions, type Saved, type SeenRow, type ExploredStore } from "./explored-store.ts";
 
 const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');
 -- @owner worker

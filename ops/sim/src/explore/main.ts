@@ -13,17 +13,17 @@
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { exploreCheckpoints } from "./checkpoints/explore-checkpoints.js";
-import { CHECKPOINT_SCOPES, historiesOf, isCheckpointScope } from "./checkpoints/model.js";
-import { exploredCluster } from "./explored-cluster.js";
-import { exploredMoves, replayMoves } from "./moves/explored-moves.js";
-import { isMoveScope, MOVE_SCOPES, type MoveScopeName } from "./moves/scopes.js";
-import { replay } from "./replay.js";
-import { isScope, type ScopeName, SCOPES } from "./scopes.js";
-import { explore, type Explored, type SearchOptions } from "./search.js";
-import { playRandomHistories } from "./random-histories.js";
-import { exploredTiers, replayTiers } from "./tiers/explored-tiers.js";
-import { isTierScope, TIER_SCOPES, type TierScopeName } from "./tiers/scopes.js";
+import { exploreCheckpoints } from "./checkpoints/explore-checkpoints.ts";
+import { CHECKPOINT_SCOPES, historiesOf, isCheckpointScope } from "./checkpoints/model.ts";
+import { exploredCluster } from "./explored-cluster.ts";
+import { exploredMoves, replayMoves } from "./moves/explored-moves.ts";
+import { isMoveScope, MOVE_SCOPES, type MoveScopeName } from "./moves/scopes.ts";
+import { replay } from "./replay.ts";
+import { isScope, type ScopeName, SCOPES } from "./scopes.ts";
+import { explore, type Explored, type SearchOptions } from "./search.ts";
+import { playRandomHistories } from "./random-histories.ts";
+import { exploredTiers, replayTiers } from "./tiers/explored-tiers.ts";
+import { isTierScope, TIER_SCOPES, type TierScopeName } from "./tiers/scopes.ts";
 
 const USAGE = `usage: npm run explore -- SCOPE… [--seconds N] | --replay "MEMBERS or SCOPE | step · step · …"`;
 

@@ -3,14 +3,14 @@
  * with a problem is reduced to the steps that it needs.
  */
 import { must, Rng } from "@patina/base";
-import { beginExploring } from "./controlled-chance.js";
-import { kindOf, problemsOf } from "./check.js";
-import { choicesOf, type Scope } from "./choices.js";
-import { ExploredFileStore, DiskFolders } from "./explored-file-store.js";
-import { ExploredModelStore } from "./explored-store.js";
-import type { Finding } from "./search.js";
-import { settle, takeStep } from "./steps.js";
-import { World } from "./world.js";
+import { beginExploring } from "./controlled-chance.ts";
+import { kindOf, problemsOf } from "./check.ts";
+import { choicesOf, type Scope } from "./choices.ts";
+import { ExploredFileStore, DiskFolders } from "./explored-file-store.ts";
+import { ExploredModelStore } from "./explored-store.ts";
+import type { Finding } from "./search.ts";
+import { settle, takeStep } from "./steps.ts";
+import { World } from "./world.ts";
 
 const STEPS_MAX = 30;
 /** The most steps removed at once while a history is reduced. */

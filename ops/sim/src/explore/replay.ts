@@ -1,11 +1,11 @@
 /** Plays one history on the production store, step by step. */
-import { heldBy, problemsOf, rowsOf } from "./check.js";
-import { beginExploring, endExploring } from "./controlled-chance.js";
-import { ExploredFileStore, DiskFolders } from "./explored-file-store.js";
-import { PASSES_MAX, settle, takeStep } from "./steps.js";
-import type { Scope } from "./choices.js";
-import { isScope, SCOPES } from "./scopes.js";
-import { World } from "./world.js";
+import { heldBy, problemsOf, rowsOf } from "./check.ts";
+import { beginExploring, endExploring } from "./controlled-chance.ts";
+import { ExploredFileStore, DiskFolders } from "./explored-file-store.ts";
+import { PASSES_MAX, settle, takeStep } from "./steps.ts";
+import type { Scope } from "./choices.ts";
+import { isScope, SCOPES } from "./scopes.ts";
+import { World } from "./world.ts";
 
 const MEMBERS_MAX = 4;
 

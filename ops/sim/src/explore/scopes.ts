@@ -1,5 +1,5 @@
 /** The scopes that can be explored, by name. Every test run explores the smallest ones completely (`explore.sized.cpu.slow.test.ts`). */
-import type { Scope } from "./choices.js";
+import type { Scope } from "./choices.ts";
 
 const HOUR_MS = 3_600_000;
 const written = ["write 0 a", "settle"];

@@ -3,7 +3,7 @@
  * all checks. Equal states are explored once.
  */
 import { messageOf } from "@patina/base";
-import { kindOf } from "./check.js";
+import { kindOf } from "./check.ts";
 
 /** A world with the steps that are possible in it. */
 export interface Explorable<W> {

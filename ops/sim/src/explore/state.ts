@@ -5,10 +5,10 @@
  */
 import { createHash } from "node:crypto";
 import { HeldTable, type HeldVersions, Ranges } from "@patina/base";
-import { deepCopy } from "./deep-copy.js";
-import { exploredConfig, FixedRng } from "./controlled-chance.js";
-import { ExploredModelStore } from "./explored-store.js";
-import { type NodeState, World } from "./world.js";
+import { deepCopy } from "./deep-copy.ts";
+import { exploredConfig, FixedRng } from "./controlled-chance.ts";
+import { ExploredModelStore } from "./explored-store.ts";
+import { type NodeState, World } from "./world.ts";
 
 type Fields = Record<string, unknown>;
 

@@ -1,9 +1,9 @@
 /** Performs the steps of a history. A step is a short text, so that a history can be read, kept in a test and replayed. */
 import { compareStamps, holds, must, type RowWrite } from "@patina/base";
-import type { Saved, ExploredStore } from "./explored-store.js";
-import type { AcknowledgedWrite, WrittenText } from "./acknowledged.js";
-import { DAY_MS, linkOf, type NodeState, QUIET_MS, type World } from "./world.js";
-import { isStoreStep, takeStoreStep, zoneOf } from "./store-steps.js";
+import type { Saved, ExploredStore } from "./explored-store.ts";
+import type { AcknowledgedWrite, WrittenText } from "./acknowledged.ts";
+import { DAY_MS, linkOf, type NodeState, QUIET_MS, type World } from "./world.ts";
+import { isStoreStep, takeStoreStep, zoneOf } from "./store-steps.ts";
 
 /** Steps that share a limit, with the name of the limit. */
 const LIMIT_OF: Readonly<Record<string, string>> = {

@@ -5,8 +5,8 @@
 import type { DatabasePort } from "@patina/replication";
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
-import { acknowledge } from "./acknowledged.js";
-import type { World } from "./world.js";
+import { acknowledge } from "./acknowledged.ts";
+import type { World } from "./world.ts";
 
 /** SQL transactions by name. Each `#` becomes a new number. */
 const SQL: Readonly<Record<string, readonly string[]>> = {

@@ -5,9 +5,9 @@
 import { Agent, type Effect, type Input } from "@patina/replication";
 import { must, type NodeId, type Now, TrustedClock, type Write, type WriteOutcome } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
-import { type AcknowledgedWrite, acknowledge, markLate, type WrittenText } from "./acknowledged.js";
-import { exploredConfig, FixedRng, syncTarget } from "./controlled-chance.js";
-import type { OpenStore, Saved, ExploredStore } from "./explored-store.js";
+import { type AcknowledgedWrite, acknowledge, markLate, type WrittenText } from "./acknowledged.ts";
+import { exploredConfig, FixedRng, syncTarget } from "./controlled-chance.ts";
+import type { OpenStore, Saved, ExploredStore } from "./explored-store.ts";
 
 const HOUR_MS = 3_600_000;
 const WALL_MS = 1_700_000_000_000;

@@ -2,7 +2,7 @@
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
-import { type HistoryOptions, HostHistory } from "./history.js";
+import { type HistoryOptions, HostHistory } from "./history.ts";
 
 interface Played {
   /** The list of the observed agent after each second. */

@@ -1,7 +1,7 @@
 /** How soon a dead host loses its traffic, and that a running host keeps it. The region has the hosts a, b and c unless a test says otherwise. */
 import { sized } from "@patina/base/testing";
 import { describe, expect, test } from "vitest";
-import { type HistoryOptions, HostHistory } from "./history.js";
+import { type HistoryOptions, HostHistory } from "./history.ts";
 
 interface Sample {
   /** The time since the observed steps began. */

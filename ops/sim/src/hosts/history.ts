@@ -4,11 +4,11 @@
  */
 import { asAppError, assert, must, type RowWrite, type Write } from "@patina/base";
 import { WHOLE_REGION } from "@patina/endpoints";
-import type { Direction } from "../plan/fault.js";
-import { PERFECT_NETWORK } from "../plan/plan.js";
-import { HostWorld, type SimHost } from "./host-world.js";
-import { Invariants, type Truth, type TrueMachine } from "./invariants.js";
-import { SimRegistrars } from "./registrars.js";
+import type { Direction } from "../plan/fault.ts";
+import { PERFECT_NETWORK } from "../plan/plan.ts";
+import { HostWorld, type SimHost } from "./host-world.ts";
+import { Invariants, type Truth, type TrueMachine } from "./invariants.ts";
+import { SimRegistrars } from "./registrars.ts";
 
 export interface HistoryOptions {
   readonly seed?: number;

@@ -17,8 +17,8 @@ import type { Member } from "@patina/membership";
 import { type HostAgent, SCHEMA_FILES, type RouterReports, WorkerTracking } from "@patina/regional/hosts";
 import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
 import { ReplicatedDatabase } from "@patina/database";
-import { SIM_CLUSTER } from "../cluster.js";
-import { hexDigits } from "../machine/machine.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import { hexDigits } from "../machine/machine.ts";
 
 export const REGION_SCHEMA = SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n");
 

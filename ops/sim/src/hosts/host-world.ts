@@ -4,16 +4,16 @@ import { join } from "node:path";
 import { type Now, Rng } from "@patina/base";
 import { type AskHost, HOST_PROBES, ROLL_CALL } from "@patina/endpoints";
 import type { NodeEffect, NodeInput } from "@patina/replication";
-import { emptyDatabase } from "../machine/empty-database.js";
-import { addressOf, hexDigits, indexOfAddress } from "../machine/machine.js";
-import { SCRATCH_DIR } from "../machine/scratch.js";
-import { Streams } from "../network/streams.js";
-import { VirtualNetwork } from "../network/virtual-network.js";
-import type { Direction } from "../plan/fault.js";
-import { PERFECT_NETWORK } from "../plan/plan.js";
-import { EventQueue } from "../world/event-queue.js";
-import { type HostDisk, HostProcess, REGION_SCHEMA } from "./host-process.js";
-import { type Running, SimRouters, SimWitness } from "./routers.js";
+import { emptyDatabase } from "../machine/empty-database.ts";
+import { addressOf, hexDigits, indexOfAddress } from "../machine/machine.ts";
+import { SCRATCH_DIR } from "../machine/scratch.ts";
+import { Streams } from "../network/streams.ts";
+import { VirtualNetwork } from "../network/virtual-network.ts";
+import type { Direction } from "../plan/fault.ts";
+import { PERFECT_NETWORK } from "../plan/plan.ts";
+import { EventQueue } from "../world/event-queue.ts";
+import { type HostDisk, HostProcess, REGION_SCHEMA } from "./host-process.ts";
+import { type Running, SimRouters, SimWitness } from "./routers.ts";
 
 export interface SimHost {
   /** `a`, `b`, … in the order of their coming. */

@@ -1,8 +1,8 @@
 /** Histories of hosts that went wrong once. Every invariant is checked along the way. The region has the hosts a, b and c, and one router. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { type HistoryOptions, HostHistory } from "./history.js";
-import { playRandomHistory } from "./random-history.js";
+import { type HistoryOptions, HostHistory } from "./history.ts";
+import { playRandomHistory } from "./random-history.ts";
 
 interface Outcome {
   readonly passing: readonly string[];

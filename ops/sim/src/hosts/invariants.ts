@@ -1,7 +1,7 @@
 /** What must hold in every history of hosts, judged by what really runs. `ops/guide/inside/hosts.md` has the limits. */
 import { ROLL_CALL } from "@patina/endpoints";
-import type { HostWorld, SimHost } from "./host-world.js";
-import type { Running } from "./routers.js";
+import type { HostWorld, SimHost } from "./host-world.ts";
+import type { Running } from "./routers.ts";
 
 export interface TrueMachine {
   readonly id: string;

@@ -1,6 +1,6 @@
 /** Draws a history of hosts from a seed, plays it, and returns what it has violated. */
 import { must, Rng } from "@patina/base";
-import { HostHistory } from "./history.js";
+import { HostHistory } from "./history.ts";
 
 /** Steps of one theme meet each other more often. */
 const THEMES = [

@@ -1,7 +1,7 @@
 /** Registrars of simulated hosts, and disks that fill. Each registrar has the services `ok` and `sick`, of which only the second can fail. */
 import { rowPrefix } from "@patina/endpoints";
-import type { SimHost } from "./host-world.js";
-import type { Running } from "./routers.js";
+import type { SimHost } from "./host-world.ts";
+import type { Running } from "./routers.ts";
 
 const SOURCE = "file";
 const RENEW_EVERY_SECONDS = 2;

@@ -3,8 +3,8 @@ import { OtherAgents } from "@patina/publisher";
 import { type Roll, RollCall, Rolls } from "@patina/endpoints";
 import { Publishers } from "@patina/placement";
 import type { RouterReports } from "@patina/regional/hosts";
-import { SIM_CLUSTER } from "../cluster.js";
-import type { HostProcess } from "./host-process.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import type { HostProcess } from "./host-process.ts";
 
 export interface Running {
   readonly address: string;

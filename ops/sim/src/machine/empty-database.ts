@@ -5,9 +5,9 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ReplicatedDatabase } from "@patina/database";
-import { SIM_CLUSTER } from "../cluster.js";
-import { SIM_SCHEMA } from "./schema.js";
-import { SCRATCH_DIR } from "./scratch.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import { SIM_SCHEMA } from "./schema.ts";
+import { SCRATCH_DIR } from "./scratch.ts";
 
 const bySchema = new Map<string, Uint8Array>();
 

@@ -6,11 +6,11 @@ import type { ClusterId, NodeId, Now, Rng } from "@patina/base";
 import type { NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { StallScope } from "../plan/fault.js";
-import { emptyDatabase } from "./empty-database.js";
-import { Disk } from "./disk.js";
-import { isForMembership, SimProcess, type WrapStore } from "./process.js";
-import type { WitnessReport } from "./witness.js";
+import type { StallScope } from "../plan/fault.ts";
+import { emptyDatabase } from "./empty-database.ts";
+import { Disk } from "./disk.ts";
+import { isForMembership, SimProcess, type WrapStore } from "./process.ts";
+import type { WitnessReport } from "./witness.ts";
 
 export interface MachineOptions {
   readonly index: number;

@@ -10,8 +10,8 @@ import {
 } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import { defaultDatabaseLimits, ReplicatedDatabase } from "@patina/database";
-import { SIM_SCHEMA } from "./schema.js";
-import { Witness, type WitnessReport } from "./witness.js";
+import { SIM_SCHEMA } from "./schema.ts";
+import { Witness, type WitnessReport } from "./witness.ts";
 
 /** Puts a bug between agent and store, to prove that the checkers find it. */
 export type WrapStore = (database: DatabasePort, rng: Rng) => DatabasePort;

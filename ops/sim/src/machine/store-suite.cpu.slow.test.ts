@@ -16,7 +16,7 @@ import {
 } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, describe, test } from "vitest";
-import { Disk } from "./disk.js";
+import { Disk } from "./disk.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');";
 const dirs: string[] = [];

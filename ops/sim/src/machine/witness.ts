@@ -23,8 +23,8 @@ import {
 } from "@patina/base";
 import type { GossipConfig } from "@patina/gossip";
 import { encodeKey, type ReplicatedDatabase } from "@patina/database";
-import type { PathName } from "../coverage/paths.js";
-import { TABLE_COLUMNS } from "./schema.js";
+import type { PathName } from "../coverage/paths.ts";
+import { TABLE_COLUMNS } from "./schema.ts";
 
 /** A row after a commit. Without `text`, the commit deleted it. */
 export interface WrittenRow {

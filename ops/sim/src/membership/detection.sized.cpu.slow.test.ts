@@ -1,8 +1,8 @@
 /** The limits of the failure detector: its speed and its errors. `npm run sim -- --detection` measures them with more seeds. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { MembershipCluster } from "./membership-cluster.js";
-import { countFalseDeaths, measureDetection, measureMassRestart, ROUGH_CONDITIONS } from "./detection.js";
+import { MembershipCluster } from "./membership-cluster.ts";
+import { countFalseDeaths, measureDetection, measureMassRestart, ROUGH_CONDITIONS } from "./detection.ts";
 
 const MANY = sized(30, 100);
 

@@ -1,7 +1,7 @@
 /** Measures the failure detector: how fast all nodes notice a failure, and how often they declare a running node dead. */
 import { Rng } from "@patina/base";
-import { PERFECT_NETWORK, type NetworkConditions } from "../plan/plan.js";
-import { MembershipCluster } from "./membership-cluster.js";
+import { PERFECT_NETWORK, type NetworkConditions } from "../plan/plan.ts";
+import { MembershipCluster } from "./membership-cluster.ts";
 
 export interface Detection {
   readonly size: number;

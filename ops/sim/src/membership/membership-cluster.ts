@@ -11,10 +11,10 @@ import {
   type MembershipEffect,
   type MembershipInput,
 } from "@patina/membership";
-import { VirtualNetwork } from "../network/virtual-network.js";
-import type { Direction } from "../plan/fault.js";
-import { type NetworkConditions, PERFECT_NETWORK } from "../plan/plan.js";
-import { EventQueue } from "../world/event-queue.js";
+import { VirtualNetwork } from "../network/virtual-network.ts";
+import type { Direction } from "../plan/fault.ts";
+import { type NetworkConditions, PERFECT_NETWORK } from "../plan/plan.ts";
+import { EventQueue } from "../world/event-queue.ts";
 
 export interface MembershipClusterOptions {
   readonly size: number;

@@ -5,8 +5,8 @@ import {
   measureDetection,
   measureMassRestart,
   ROUGH_CONDITIONS,
-} from "./detection.js";
-import { MembershipCluster } from "./membership-cluster.js";
+} from "./detection.ts";
+import { MembershipCluster } from "./membership-cluster.ts";
 
 /** Cluster sizes, with the number of seeds for each. The cost of a seed grows with the square of the size. */
 const SIZES: readonly (readonly [size: number, seeds: number])[] = [

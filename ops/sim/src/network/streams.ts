@@ -3,7 +3,7 @@
  * their way are lost then, and each end notices the break in its own time.
  */
 import type { NodeInput } from "@patina/replication";
-import type { VirtualNetwork } from "./virtual-network.js";
+import type { VirtualNetwork } from "./virtual-network.ts";
 
 /** One end of a stream, as the process that uses it names it. */
 export interface StreamEnd {

@@ -3,8 +3,8 @@
  * between two nodes can be cut on its own.
  */
 import { hash32, type Rng } from "@patina/base";
-import type { Direction } from "../plan/fault.js";
-import type { NetworkConditions } from "../plan/plan.js";
+import type { Direction } from "../plan/fault.ts";
+import type { NetworkConditions } from "../plan/plan.ts";
 
 export class VirtualNetwork {
   readonly #rng: Rng;

@@ -1,7 +1,7 @@
 /** Faults of wall clocks: offsets, drifts, steps and standstills. Monotonic clocks are always right. */
-import type { TimedFault } from "./fault.js";
-import { at, drawFaults, type FaultContext } from "./fault-context.js";
-import { isOn } from "./fault-classes.js";
+import type { TimedFault } from "./fault.ts";
+import { at, drawFaults, type FaultContext } from "./fault-context.ts";
+import { isOn } from "./fault-classes.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,6 +1,6 @@
 /** Faults that concern a node's data: strangers, other protocols, invalid changes and schema changes. */
-import { at, drawFaults, type FaultContext } from "./fault-context.js";
-import type { StrangerKind, TimedFault } from "./fault.js";
+import { at, drawFaults, type FaultContext } from "./fault-context.ts";
+import type { StrangerKind, TimedFault } from "./fault.ts";
 
 const STRANGERS: readonly StrangerKind[] = [
   "other-protocol",

@@ -1,7 +1,7 @@
 /** What all functions that draw faults need: the cluster, the enabled classes and the time span. */
 import type { Rng } from "@patina/base";
-import type { Fault, TimedFault } from "./fault.js";
-import { type FaultClass, isOn } from "./fault-classes.js";
+import type { Fault, TimedFault } from "./fault.ts";
+import { type FaultClass, isOn } from "./fault-classes.ts";
 
 export interface FaultContext {
   readonly rng: Rng;

@@ -1,7 +1,7 @@
 /** Faults of machines: power losses, restarts, stalls, full disks, restored disks and copied machines. */
-import type { TimedFault } from "./fault.js";
-import { at, drawFaults, type FaultContext } from "./fault-context.js";
-import { AFTER_QUIET, isOn } from "./fault-classes.js";
+import type { TimedFault } from "./fault.ts";
+import { at, drawFaults, type FaultContext } from "./fault-context.ts";
+import { AFTER_QUIET, isOn } from "./fault-classes.ts";
 
 export function machineFaults(context: FaultContext): TimedFault[] {
   const { rng, endMs } = context;

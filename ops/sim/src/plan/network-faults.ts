@@ -1,7 +1,7 @@
 /** Faults of the network: cut paths, held-up packets, slow readers and broken streams. */
 import type { Rng } from "@patina/base";
-import type { Direction, TimedFault } from "./fault.js";
-import { at, drawFaults, type FaultContext } from "./fault-context.js";
+import type { Direction, TimedFault } from "./fault.ts";
+import { at, drawFaults, type FaultContext } from "./fault-context.ts";
 
 export function networkFaults(context: FaultContext): TimedFault[] {
   const { rng, nodes, endMs } = context;

@@ -1,6 +1,6 @@
 /** Prints plans, and reads them from files. */
 import { AppError } from "@patina/base";
-import { describePlan, PERFECT_NETWORK, type Plan } from "./plan.js";
+import { describePlan, PERFECT_NETWORK, type Plan } from "./plan.ts";
 
 /** One line for the cluster, one per unusual setting and one per fault. */
 export function planText(plan: Plan): string {

@@ -4,12 +4,12 @@
  */
 import { Rng } from "@patina/base";
 import { testGossipConfig } from "@patina/gossip";
-import type { Direction, TimedFault } from "./fault.js";
-import { clockFaults, driftsOf } from "./clock-faults.js";
-import { dataFaults } from "./data-faults.js";
-import { afterQuiet, lostDisks, machineFaults } from "./machine-faults.js";
-import { networkFaults } from "./network-faults.js";
-import { type FaultClass, isOn, drawClasses, withLatest, withQuiet } from "./fault-classes.js";
+import type { Direction, TimedFault } from "./fault.ts";
+import { clockFaults, driftsOf } from "./clock-faults.ts";
+import { dataFaults } from "./data-faults.ts";
+import { afterQuiet, lostDisks, machineFaults } from "./machine-faults.ts";
+import { networkFaults } from "./network-faults.ts";
+import { type FaultClass, isOn, drawClasses, withLatest, withQuiet } from "./fault-classes.ts";
 
 /** How datagrams and frames travel, on all paths. */
 export interface NetworkConditions {

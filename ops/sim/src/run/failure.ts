@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { WrapStore } from "../machine/process.js";
-import { describePlan } from "../plan/plan.js";
-import { planText } from "../plan/plan-text.js";
-import { shrinkPlan, type Shrunk, SIMPLER_CLUSTER } from "../shrink/shrink.js";
-import { runSeed, type SeedResult } from "./run-seed.js";
+import type { WrapStore } from "../machine/process.ts";
+import { describePlan } from "../plan/plan.ts";
+import { planText } from "../plan/plan-text.ts";
+import { shrinkPlan, type Shrunk, SIMPLER_CLUSTER } from "../shrink/shrink.ts";
+import { runSeed, type SeedResult } from "./run-seed.ts";
 
 /** A seed takes some 200 ms, so these runs take half a minute at most. */
 const SHRINK_RUNS_MAX = 150;

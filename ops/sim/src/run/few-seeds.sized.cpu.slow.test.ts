@@ -1,9 +1,9 @@
 /** A few seeds and plans that run with every change. They must catch the bugs that `npm run mutants` plants. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import type { Direction } from "../plan/fault.js";
-import { PERFECT_NETWORK, type Plan } from "../plan/plan.js";
-import { runSeed } from "./run-seed.js";
+import type { Direction } from "../plan/fault.ts";
+import { PERFECT_NETWORK, type Plan } from "../plan/plan.ts";
+import { runSeed } from "./run-seed.ts";
 
 const SEEDS = sized(4, 30);
 

@@ -1,11 +1,11 @@
 /** Seeds that no earlier run has played. Keep one that fails as a test of its own. */
 import { newSeeds, skipBecause, thisPartOf } from "@patina/base/testing";
 import { describe, expect, test } from "vitest";
-import { playRandomHistory } from "../hosts/random-history.js";
-import { runTierSeed } from "../tiers/run/run-tier-seed.js";
-import { tierFailureText } from "../tiers/run/tier-failure.js";
-import { failureText } from "./failure.js";
-import { runSeed } from "./run-seed.js";
+import { playRandomHistory } from "../hosts/random-history.ts";
+import { runTierSeed } from "../tiers/run/run-tier-seed.ts";
+import { tierFailureText } from "../tiers/run/tier-failure.ts";
+import { failureText } from "./failure.ts";
+import { runSeed } from "./run-seed.ts";
 
 const NEEDS_SEEDS = skipBecause(newSeeds(1).length > 0 ? undefined : "only `npm run proof` draws new seeds");
 

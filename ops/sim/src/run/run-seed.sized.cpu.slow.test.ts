@@ -15,11 +15,11 @@ import {
 } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { planOf } from "../plan/plan.js";
-import { parsePlan } from "../plan/plan-text.js";
-import { shrinkFailure } from "./failure.js";
-import { runSeed } from "./run-seed.js";
-import type { WrapStore } from "../machine/process.js";
+import { planOf } from "../plan/plan.ts";
+import { parsePlan } from "../plan/plan-text.ts";
+import { shrinkFailure } from "./failure.ts";
+import { runSeed } from "./run-seed.ts";
+import type { WrapStore } from "../machine/process.ts";
 
 test("the same seed gives the same trace", () => {
   for (const seed of sized([1], [1, 7, 42, 99])) expect(runSeed(seed).traceHash).toBe(runSeed(seed).traceHash);

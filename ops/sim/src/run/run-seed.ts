@@ -5,12 +5,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "@patina/base";
-import { checkNow, checkQuiet } from "../checkers/check.js";
-import type { PathName } from "../coverage/paths.js";
-import type { WrapStore } from "../machine/process.js";
-import { SCRATCH_DIR } from "../machine/scratch.js";
-import { type Plan, planOf } from "../plan/plan.js";
-import { World } from "../world/world.js";
+import { checkNow, checkQuiet } from "../checkers/check.ts";
+import type { PathName } from "../coverage/paths.ts";
+import type { WrapStore } from "../machine/process.ts";
+import { SCRATCH_DIR } from "../machine/scratch.ts";
+import { type Plan, planOf } from "../plan/plan.ts";
+import { World } from "../world/world.ts";
 
 /** Virtual time for the healed core to converge: enough for several suspicions, redials and rounds of anti-entropy. */
 const CONVERGE_WITHIN_MS = 60_000;

@@ -1,12 +1,12 @@
 /** The two simulations, of one cluster and of a fleet, with one interface for the command and its threads. */
-import { PATHS, RARER_PATHS } from "../coverage/paths.js";
-import { parsePlan, planText } from "../plan/plan-text.js";
-import { TIER_PATHS } from "../tiers/checkers/findings.js";
-import { parseTierPlan, tierPlanText } from "../tiers/plan/tier-plan-text.js";
-import { runTierSeed } from "../tiers/run/run-tier-seed.js";
-import { tierFailureText } from "../tiers/run/tier-failure.js";
-import { failureText } from "./failure.js";
-import { runSeed } from "./run-seed.js";
+import { PATHS, RARER_PATHS } from "../coverage/paths.ts";
+import { parsePlan, planText } from "../plan/plan-text.ts";
+import { TIER_PATHS } from "../tiers/checkers/findings.ts";
+import { parseTierPlan, tierPlanText } from "../tiers/plan/tier-plan-text.ts";
+import { runTierSeed } from "../tiers/run/run-tier-seed.ts";
+import { tierFailureText } from "../tiers/run/tier-failure.ts";
+import { failureText } from "./failure.ts";
+import { runSeed } from "./run-seed.ts";
 
 /** Plain data, so that threads can send it. */
 export interface Outcome {

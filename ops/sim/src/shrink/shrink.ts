@@ -2,7 +2,7 @@
  * Reduces a failing plan to a smaller one that still fails. First it removes faults ("delta debugging", Zeller and Hildebrandt
  * 2002), then it resets the other settings to their simplest values. Every attempt is a run.
  */
-import { PERFECT_NETWORK, type Plan } from "../plan/plan.js";
+import { PERFECT_NETWORK, type Plan } from "../plan/plan.ts";
 
 /** The part of a plan that all simulations share. */
 interface WithFaults {

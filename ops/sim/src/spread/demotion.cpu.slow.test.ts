@@ -2,7 +2,7 @@
 import { UnconfirmedWorkerDetector } from "@patina/endpoints";
 import { idOf } from "@patina/replication/testing";
 import { expect, test } from "vitest";
-import { LargeCluster } from "./large-cluster.js";
+import { LargeCluster } from "./large-cluster.ts";
 
 const NODES = 70;
 const ALL = Array.from({ length: NODES }, (_, index) => index);

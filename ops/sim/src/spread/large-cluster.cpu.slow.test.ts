@@ -1,7 +1,7 @@
 /** How changes spread with and without relays. `large-cluster.proof.test.ts` has the figures of larger clusters. */
 import { expect, test } from "vitest";
-import { LargeCluster } from "./large-cluster.js";
-import { ROUGH_SPREAD } from "./report.js";
+import { LargeCluster } from "./large-cluster.ts";
+import { ROUGH_SPREAD } from "./report.ts";
 
 test("in clusters of up to 64 members, each change is sent to every member directly and once", () => {
   const figures = new LargeCluster({ nodes: 40, deadShare: 0, stallProbability: 0, seed: 1 }).run(20);

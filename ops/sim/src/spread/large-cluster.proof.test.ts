@@ -4,8 +4,8 @@
  */
 import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { expect, test } from "vitest";
-import { LargeCluster } from "./large-cluster.js";
-import { ROUGH_SPREAD } from "./report.js";
+import { LargeCluster } from "./large-cluster.ts";
+import { ROUGH_SPREAD } from "./report.ts";
 
 test("300 members have a change within 70 ms and 2.3 copies, with one in ten dead undetected and one frame in a hundred held up", () => {
   // With fewer changes, a single missed group would decide the p99.

@@ -14,7 +14,7 @@ import {
 import { cluster, idOf, ModelDatabase } from "@patina/replication/testing";
 import { type NodeId, type Now, Rng, type Write } from "@patina/base";
 import { decodeFrame } from "@patina/gossip";
-import { EventQueue } from "../world/event-queue.js";
+import { EventQueue } from "../world/event-queue.ts";
 
 export interface LargeClusterOptions {
   readonly nodes: number;

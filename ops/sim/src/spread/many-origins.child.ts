@@ -3,7 +3,7 @@
  * process of its own, without optimization. The databases go into the working directory.
  */
 import { Session } from "node:inspector/promises";
-import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.js";
+import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.ts";
 
 const session = new Session();
 session.connect();

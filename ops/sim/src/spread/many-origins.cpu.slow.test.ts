@@ -8,7 +8,7 @@ import { defaultAgentConfig } from "@patina/replication";
 import { type Net, WALL_MS } from "@patina/replication/testing";
 import type { ReplicatedDatabase } from "@patina/database";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.js";
+import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-origins-"));
 let files = 0;

@@ -1,5 +1,5 @@
 /** Prints how changes spread in clusters of 100 to 1,000 agents, each line when it is ready. */
-import { LargeCluster, type LargeClusterOptions } from "./large-cluster.js";
+import { LargeCluster, type LargeClusterOptions } from "./large-cluster.ts";
 
 /** One member in ten is dead but not detected, and one frame in a hundred is held up with all frames behind it. */
 export const ROUGH_SPREAD: Omit<LargeClusterOptions, "nodes"> = { deadShare: 0.1, stallProbability: 0.01, seed: 7 };

@@ -1,6 +1,6 @@
 /** Ages in a cluster so large that each member asks only a sample of the others. */
 import { expect, test } from "vitest";
-import { playFault } from "./true-ages.js";
+import { playFault } from "./true-ages.ts";
 
 const TRUE = { falseAges: 0, agedBystanders: 0, unhealed: 0 };
 

@@ -1,7 +1,7 @@
 /** No copy claims to be younger than it is, and one sick member ages no other's writes. `true-ages.proof.test.ts` has 500 members. */
 import { sized } from "@patina/base/testing";
 import { describe, expect, test } from "vitest";
-import { type Drop, playFault } from "./true-ages.js";
+import { type Drop, playFault } from "./true-ages.ts";
 
 const DROPS: readonly Drop[] = ["all", "one way", "tcp", "mtu"];
 const TRUE = { falseAges: 0, agedBystanders: 0, unhealed: 0 };

@@ -1,6 +1,6 @@
 /** Plays a silent fault under steady writes among many agents, and compares what each says about its copy with what it holds. */
 import { idOf } from "@patina/replication/testing";
-import { LargeCluster } from "./large-cluster.js";
+import { LargeCluster } from "./large-cluster.ts";
 
 /** Datagrams are not simulated. A drop of UDP alone changes no stream, and one of everything also has members declared dead. */
 export type Drop = "all" | "one way" | "tcp" | "mtu";

@@ -3,9 +3,9 @@
  * agent is interrupted too. Every lookup is checked each second, and the region must settle after each episode.
  */
 import { must, Rng, type RowWrite } from "@patina/base";
-import { HostWorld, type SimHost } from "../hosts/host-world.js";
-import { StandaloneWorker } from "./standalone-worker.js";
-import { WriteHistory } from "./write-history.js";
+import { HostWorld, type SimHost } from "../hosts/host-world.ts";
+import { StandaloneWorker } from "./standalone-worker.ts";
+import { WriteHistory } from "./write-history.ts";
 
 const FAULTS = ["full disk", "partition", "none"] as const;
 const INTERRUPTIONS = ["restart", "power loss", "removal"] as const;

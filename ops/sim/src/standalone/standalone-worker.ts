@@ -3,9 +3,9 @@ import { must, type Rng } from "@patina/base";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { AppReader, RegionAppStates, staleMsOf, StandaloneDecision } from "@patina/regional/hosts";
 import { defaultViewConfig, routerLinkConfig, WorkerSource } from "@patina/view";
-import { SIM_CLUSTER } from "../cluster.js";
-import type { HostProcess } from "../hosts/host-process.js";
-import type { HostWorld, SimHost } from "../hosts/host-world.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import type { HostProcess } from "../hosts/host-process.ts";
+import type { HostWorld, SimHost } from "../hosts/host-world.ts";
 
 export interface Lookup {
   readonly result: string;

@@ -1,6 +1,6 @@
 /** Regions of one, two and three workers without routers report true ages, and call no running app absent. */
 import { describe, expect, test } from "vitest";
-import { episodesOf, playStandalone } from "./standalone-region.js";
+import { episodesOf, playStandalone } from "./standalone-region.ts";
 
 describe.each([2, 3])("in a region of %i", (workers) => {
   test.each([

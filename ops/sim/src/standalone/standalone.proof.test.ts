@@ -1,6 +1,6 @@
 /** Many more random episodes in regions without routers. */
 import { expect, test } from "vitest";
-import { episodesOf, playStandalone } from "./standalone-region.js";
+import { episodesOf, playStandalone } from "./standalone-region.ts";
 
 const SEEDS = 40;
 

@@ -3,8 +3,8 @@
  * an app that has a machine must not be `absent`. Whether a worker can know that it lacks a write is decided from the
  * simulated network and the member table, and never from the agents' own measurements.
  */
-import type { HostWorld, SimHost } from "../hosts/host-world.js";
-import type { Lookup, StandaloneWorker } from "./standalone-worker.js";
+import type { HostWorld, SimHost } from "../hosts/host-world.ts";
+import type { Lookup, StandaloneWorker } from "./standalone-worker.ts";
 
 /** A write that adds the machine `id`, and deletes the writer's previous machine of the app. */
 export interface Deploy {

@@ -1,8 +1,8 @@
 /** Tests a range of seeds: none has findings, and together they take every rare path. Several ranges can run side by side. */
 import { describe, expect, test } from "vitest";
-import { Tally } from "../coverage/tally.js";
-import { failureText } from "../run/failure.js";
-import { runSeed } from "../run/run-seed.js";
+import { Tally } from "../coverage/tally.ts";
+import { failureText } from "../run/failure.ts";
+import { runSeed } from "../run/run-seed.ts";
 
 const SEEDS_PER_TEST = 50;
 /** Only one seed in hundreds takes these paths, so `few-seeds.sized.cpu.slow.test.ts` has a case for each. */

@@ -1,7 +1,7 @@
 /** Records what may be lost with a disk: acknowledged writes and ownership conflicts that no other member has durably. */
 import { holds } from "@patina/base";
-import type { Machine } from "../machine/machine.js";
-import type { World } from "./world.js";
+import type { Machine } from "../machine/machine.ts";
+import type { World } from "./world.ts";
 
 /** Call it before a fault destroys the machine's disk. Nothing else excuses a loss. */
 export function allowLosses(world: World, machine: Machine): void {

@@ -1,10 +1,10 @@
 /** Creates the planned machines, and one more for every planned copy of a machine, which starts later. */
 import { join } from "node:path";
 import { holds, must } from "@patina/base";
-import { SIM_CLUSTER } from "../cluster.js";
-import { addressOf, hexDigits, Machine } from "../machine/machine.js";
-import type { WrapStore } from "../machine/process.js";
-import type { World } from "./world.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import { addressOf, hexDigits, Machine } from "../machine/machine.ts";
+import type { WrapStore } from "../machine/process.ts";
+import type { World } from "./world.ts";
 
 export function buildMachines(world: World, home: string, wrapStore: WrapStore | undefined): Machine[] {
   const { plan, rng, history, coverage } = world;

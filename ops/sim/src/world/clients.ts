@@ -1,10 +1,10 @@
 /** The clients of a simulated cluster. They write to nodes that have caught up, and record which writes were acknowledged. */
 import { AppError, type Rng } from "@patina/base";
 import type { NodeEffect } from "@patina/replication";
-import type { Machine } from "../machine/machine.js";
-import { isOn } from "../plan/fault-classes.js";
-import { type ClientWrite, randomWrite } from "./workload.js";
-import type { World } from "./world.js";
+import type { Machine } from "../machine/machine.ts";
+import { isOn } from "../plan/fault-classes.ts";
+import { type ClientWrite, randomWrite } from "./workload.ts";
+import type { World } from "./world.ts";
 
 export class Clients {
   readonly #world: World;

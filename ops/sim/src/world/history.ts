@@ -3,7 +3,7 @@
  * acknowledged to a client. The record does not use the cluster's own code, which is judged by it.
  */
 import { type Change, compareStamps, type Holdings, holds, type OriginId, type Stamp } from "@patina/base";
-import type { ChanceToForget, WrittenRow } from "../machine/witness.js";
+import type { ChanceToForget, WrittenRow } from "../machine/witness.ts";
 
 /** A write that was reported to its client as durable. */
 export interface Acknowledged {

@@ -4,13 +4,13 @@
  */
 import { AppError, type RowWrite, unreachable } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
-import { becomeCheckpoint } from "../machine/from-checkpoint.js";
-import type { Machine } from "../machine/machine.js";
-import { nextSchema } from "../machine/schema.js";
-import type { Fault } from "../plan/fault.js";
-import { allowLosses } from "./allowed-losses.js";
-import { deliverInvalidChange, connectStranger } from "./intruders.js";
-import type { World } from "./world.js";
+import { becomeCheckpoint } from "../machine/from-checkpoint.ts";
+import type { Machine } from "../machine/machine.ts";
+import { nextSchema } from "../machine/schema.ts";
+import type { Fault } from "../plan/fault.ts";
+import { allowLosses } from "./allowed-losses.ts";
+import { deliverInvalidChange, connectStranger } from "./intruders.ts";
+import type { World } from "./world.ts";
 
 /** Peers notice a power loss within this time, by a reset or by missing keep-alives. */
 const NOTICED_WITHIN_MS = 1500;

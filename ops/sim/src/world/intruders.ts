@@ -1,11 +1,11 @@
 /** Messages from strangers, which are not members, and changes that no member can apply. */
 import { ByteWriter, type Change, hlcFromMs } from "@patina/base";
 import { encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
-import { SIM_CLUSTER } from "../cluster.js";
-import type { Machine } from "../machine/machine.js";
-import type { StrangerKind } from "../plan/fault.js";
-import { NEWER } from "../coverage/newer-release.js";
-import type { World } from "./world.js";
+import { SIM_CLUSTER } from "../cluster.ts";
+import type { Machine } from "../machine/machine.ts";
+import type { StrangerKind } from "../plan/fault.ts";
+import { NEWER } from "../coverage/newer-release.ts";
+import type { World } from "./world.ts";
 
 const STRANGER = "ee".repeat(16);
 

@@ -5,10 +5,10 @@
 import type { NodeId } from "@patina/base";
 import { testAgentConfig } from "@patina/replication";
 import { compareMembers, isGone, type Member } from "@patina/membership";
-import type { Machine } from "../machine/machine.js";
-import type { FaultClass } from "../plan/fault-classes.js";
-import type { World } from "./world.js";
-import type { History } from "./history.js";
+import type { Machine } from "../machine/machine.ts";
+import type { FaultClass } from "../plan/fault-classes.ts";
+import type { World } from "./world.ts";
+import type { History } from "./history.ts";
 
 /**
  * Faults that make a running node seem dead even to a correct detector. A false death then costs time, but is no error. Clock

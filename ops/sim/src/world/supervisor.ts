@@ -4,9 +4,9 @@
  */
 import { type AgentEvent, type NodeEffect, testAgentConfig } from "@patina/replication";
 import { AppError } from "@patina/base";
-import type { Machine } from "../machine/machine.js";
-import { isOn } from "../plan/fault-classes.js";
-import type { World } from "./world.js";
+import type { Machine } from "../machine/machine.ts";
+import { isOn } from "../plan/fault-classes.ts";
+import type { World } from "./world.ts";
 
 /** How long it takes to restart a process that has stopped on its own. */
 const RESTART_AFTER_MS = 50;

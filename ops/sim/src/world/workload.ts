@@ -3,7 +3,7 @@
  * that workers hold, hand over and claim.
  */
 import type { Rng, Statement, Write } from "@patina/base";
-import { workerOf } from "../machine/machine.js";
+import { workerOf } from "../machine/machine.ts";
 
 const MACHINES = 12;
 const LEASES = 5;

@@ -8,22 +8,22 @@
 import { hash32, must, type Now, Rng } from "@patina/base";
 import { type NodeEffect, type NodeInput, testAgentConfig } from "@patina/replication";
 import { frameKind } from "@patina/gossip";
-import { History } from "./history.js";
-import { MemberWatch } from "./members.js";
-import { Coverage } from "../coverage/coverage.js";
-import { indexOfAddress, type Machine } from "../machine/machine.js";
-import type { WrapStore } from "../machine/process.js";
-import { VirtualNetwork } from "../network/virtual-network.js";
-import { type StreamEnd, Streams } from "../network/streams.js";
-import type { Fault } from "../plan/fault.js";
-import { PERFECT_NETWORK, type Plan, WARM_UP_MS } from "../plan/plan.js";
-import { Clocks } from "./clocks.js";
-import { EventQueue } from "./event-queue.js";
-import { buildMachines } from "./build-machines.js";
-import { Clients } from "./clients.js";
-import { inject } from "./inject.js";
-import { greetingsOfNewerRelease } from "../coverage/newer-release.js";
-import { Supervisor } from "./supervisor.js";
+import { History } from "./history.ts";
+import { MemberWatch } from "./members.ts";
+import { Coverage } from "../coverage/coverage.ts";
+import { indexOfAddress, type Machine } from "../machine/machine.ts";
+import type { WrapStore } from "../machine/process.ts";
+import { VirtualNetwork } from "../network/virtual-network.ts";
+import { type StreamEnd, Streams } from "../network/streams.ts";
+import type { Fault } from "../plan/fault.ts";
+import { PERFECT_NETWORK, type Plan, WARM_UP_MS } from "../plan/plan.ts";
+import { Clocks } from "./clocks.ts";
+import { EventQueue } from "./event-queue.ts";
+import { buildMachines } from "./build-machines.ts";
+import { Clients } from "./clients.ts";
+import { inject } from "./inject.ts";
+import { greetingsOfNewerRelease } from "../coverage/newer-release.ts";
+import { Supervisor } from "./supervisor.ts";
 
 type Event =
   /** For one process of a node. Dropped if that process has ended. */

@@ -6,7 +6,7 @@
  */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import type { CommandResult, Environment } from "../processes/commands.js";
+import type { CommandResult, Environment } from "../processes/commands.ts";
 
 export interface CommandRequest {
   readonly args: readonly string[];

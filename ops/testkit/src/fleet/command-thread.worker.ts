@@ -2,10 +2,10 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parentPort } from "node:worker_threads";
-import { resolveHostNames } from "../loopback/names.js";
-import type { CommandResult } from "../processes/commands.js";
-import { CHECKOUT, PATINA } from "../processes/programs.js";
-import type { CommandRequest } from "./command-thread.js";
+import { resolveHostNames } from "../loopback/names.ts";
+import type { CommandResult } from "../processes/commands.ts";
+import { CHECKOUT, PATINA } from "../processes/programs.ts";
+import type { CommandRequest } from "./command-thread.ts";
 
 const MAIN = pathToFileURL(join(CHECKOUT, "ops/cli/bundle/main.js")).href;
 

@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import { type CommandResult, type Environment, runPatina } from "../processes/commands.js";
-import { PATINA } from "../processes/programs.js";
-import { Service } from "../processes/service.js";
-import { expectThat, until } from "../until.js";
+import { type CommandResult, type Environment, runPatina } from "../processes/commands.ts";
+import { PATINA } from "../processes/programs.ts";
+import { Service } from "../processes/service.ts";
+import { expectThat, until } from "../until.ts";
 
 /** The number of ports that the fleet may use, from the first one on. */
 const PORTS = 40;

@@ -1,6 +1,6 @@
 /** The two fleets of ops/guide/first-steps.md, as options for `Fleet.start`. */
-import type { Fleet } from "./fleet.js";
-import type { FleetOptions } from "./options.js";
+import type { Fleet } from "./fleet.ts";
+import type { FleetOptions } from "./options.ts";
 
 /** The standalone region `iad`, whose three workers serve DNS and run registrars. */
 export const THREE_HOSTS = {

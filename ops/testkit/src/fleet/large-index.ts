@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { hash32, hlcFromMs } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import type { Host } from "./host.js";
+import type { Host } from "./host.ts";
 
 const REGIONS = 40;
 const APPS_PER_TURN = 100_000;

@@ -3,8 +3,8 @@
  * ever read back from an agent.
  */
 import { assert, must } from "@patina/base";
-import { hostNameOf } from "../loopback/names.js";
-import type { Host } from "./host.js";
+import { hostNameOf } from "../loopback/names.ts";
+import type { Host } from "./host.ts";
 
 const PORT = 8000;
 /** One machine in so many is registered by a host name. */

@@ -1,6 +1,6 @@
 /** The fleet for scenarios of replication, whose clients write any row at any agent. */
-import type { FleetOptions } from "./options.js";
-import type { Settings } from "./settings.js";
+import type { FleetOptions } from "./options.ts";
+import type { Settings } from "./settings.ts";
 
 const ONLY_REPLICATION: Settings = {
   machine_owners: false,

@@ -1,7 +1,7 @@
 /** What a test may choose about a fleet, and about each host that it adds. */
-import type { Fleet } from "./fleet.js";
-import type { Host } from "./host.js";
-import type { Settings } from "./settings.js";
+import type { Fleet } from "./fleet.ts";
+import type { Host } from "./host.ts";
+import type { Settings } from "./settings.ts";
 
 export interface FleetOptions {
   /**

@@ -2,10 +2,10 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import type { FleetNetwork } from "../fleet-network.js";
-import { DNS_DOMAIN, type Host } from "./host.js";
-import { type Settings, withSettings } from "./settings.js";
-import type { SetupCommands } from "./setup-commands.js";
+import type { FleetNetwork } from "../fleet-network.ts";
+import { DNS_DOMAIN, type Host } from "./host.ts";
+import { type Settings, withSettings } from "./settings.ts";
+import type { SetupCommands } from "./setup-commands.ts";
 
 const LOCATIONS: Readonly<Record<string, string>> = { iad: "38.9,-77.5", fra: "50,8.6", syd: "-33.9,151.2" };
 /** For each region with a location, the regions by their distance from it. */

@@ -3,10 +3,10 @@ import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { stringify } from "smol-toml";
-import { type CommandLine, patinaCommand } from "../processes/programs.js";
-import { Service } from "../processes/service.js";
-import { until } from "../until.js";
-import type { Host } from "./host.js";
+import { type CommandLine, patinaCommand } from "../processes/programs.ts";
+import { Service } from "../processes/service.ts";
+import { until } from "../until.ts";
+import type { Host } from "./host.ts";
 
 export class Registrar extends Service {
   readonly #host: Host;

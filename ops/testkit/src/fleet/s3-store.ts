@@ -1,7 +1,7 @@
 /** A fleet's checkpoint store in a real S3 server, Ceph's gateway, and what can go wrong with it. */
 import { type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { CEPH_PROGRAMS, type CephServer, startCephServer } from "@patina/checkpoint/testing";
-import { WrongClock } from "../sandbox/wrong-clock.js";
+import { WrongClock } from "../sandbox/wrong-clock.ts";
 
 export const S3_PROGRAMS = [...CEPH_PROGRAMS, "faketime"] as const;
 

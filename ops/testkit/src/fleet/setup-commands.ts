@@ -1,10 +1,10 @@
 /** Runs the commands that set a fleet up, and decides which of them need a process of their own. */
-import type { ConditionsFile } from "../loopback/conditions-file.js";
-import { type Environment, outputOf, runPatina } from "../processes/commands.js";
-import { CHECKOUT, patinaCommand } from "../processes/programs.js";
-import { CommandThread } from "./command-thread.js";
-import type { Host } from "./host.js";
-import type { FleetOptions } from "./options.js";
+import type { ConditionsFile } from "../loopback/conditions-file.ts";
+import { type Environment, outputOf, runPatina } from "../processes/commands.ts";
+import { CHECKOUT, patinaCommand } from "../processes/programs.ts";
+import { CommandThread } from "./command-thread.ts";
+import type { Host } from "./host.ts";
+import type { FleetOptions } from "./options.ts";
 
 export class SetupCommands {
   readonly #thread = new CommandThread();

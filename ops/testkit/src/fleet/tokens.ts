@@ -1,9 +1,9 @@
 /** Creates the tokens with which tests call a fleet as its clients do. */
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
-import { type CommandResult, outputOf } from "../processes/commands.js";
-import { succeeds, until } from "../until.js";
-import { GLOBAL, type Host } from "./host.js";
+import { type CommandResult, outputOf } from "../processes/commands.ts";
+import { succeeds, until } from "../until.ts";
+import { GLOBAL, type Host } from "./host.ts";
 
 /** Outlasts the weeks that tests skip. */
 const TOKEN_SECONDS = 365 * 86_400;

@@ -2,7 +2,7 @@
 import type { Stats } from "node:fs";
 import files from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
-import { aheadMs, type Conditions, sinceBootMs } from "./conditions.js";
+import { aheadMs, type Conditions, sinceBootMs } from "./conditions.ts";
 
 /** `ip` is the address of this host on loopback, whose wall clock may also be wrong. */
 export function followClocks(conditions: () => Conditions, ip = ""): void {

@@ -2,9 +2,9 @@
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "@patina/base";
-import type { Environment } from "../processes/commands.js";
-import { until } from "../until.js";
-import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.js";
+import type { Environment } from "../processes/commands.ts";
+import { until } from "../until.ts";
+import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.ts";
 
 const PRELOAD = new URL("./preload.js", import.meta.url);
 /** By then every program has read a change. */

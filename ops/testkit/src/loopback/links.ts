@@ -6,9 +6,9 @@
  */
 import { Socket as DatagramSocket } from "node:dgram";
 import { Socket, type TcpSocketConnectOpts } from "node:net";
-import { type Conditions, READ_EVERY_MS } from "./conditions.js";
-import { DelayLine } from "./delay-line.js";
-import { ipOf } from "./names.js";
+import { type Conditions, READ_EVERY_MS } from "./conditions.ts";
+import { DelayLine } from "./delay-line.ts";
+import { ipOf } from "./names.ts";
 
 /** The ways from this host to the others. */
 interface Links {

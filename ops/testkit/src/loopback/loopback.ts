@@ -1,9 +1,9 @@
 /** A fleet's network without root. Each host has an address of its own in 127.0.0.0/8, and `preload.ts` imitates the faults. */
 import { assert } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import type { Computer, FleetNetwork, Ports } from "../fleet-network.js";
-import type { ConditionsFile } from "./conditions-file.js";
-import { ADDRESS_VARIABLE, withDelay } from "./conditions.js";
+import type { Computer, FleetNetwork, Ports } from "../fleet-network.ts";
+import type { ConditionsFile } from "./conditions-file.ts";
+import { ADDRESS_VARIABLE, withDelay } from "./conditions.ts";
 
 const SUBNET = "127.0.1";
 const HOSTS_MAX = 254;

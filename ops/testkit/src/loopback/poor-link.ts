@@ -5,7 +5,7 @@ import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { freePorts } from "@patina/security/testing";
-import { until } from "../until.js";
+import { until } from "../until.ts";
 
 interface UnderWay {
   readonly chunk: Buffer;

@@ -3,10 +3,10 @@
  * host names, the packet filter and the clock. It changes Node's modules, and none of Patina's. On the real network, it only
  * lets a host skip time.
  */
-import { followClocks } from "./clocks.js";
-import { ADDRESS_VARIABLE, CONDITIONS_VARIABLE, followConditions } from "./conditions.js";
-import { followLinks } from "./links.js";
-import { resolveHostNames, RESOLVER_VARIABLE } from "./names.js";
+import { followClocks } from "./clocks.ts";
+import { ADDRESS_VARIABLE, CONDITIONS_VARIABLE, followConditions } from "./conditions.ts";
+import { followLinks } from "./links.ts";
+import { resolveHostNames, RESOLVER_VARIABLE } from "./names.ts";
 
 const { [CONDITIONS_VARIABLE]: file, [ADDRESS_VARIABLE]: ip, [RESOLVER_VARIABLE]: resolver } = process.env;
 

@@ -8,11 +8,11 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Delays, withDelay } from "../loopback/conditions.js";
-import type { CommandLine } from "../processes/programs.js";
-import { Service } from "../processes/service.js";
-import { until } from "../until.js";
-import { FROM_A_LINK, type Hub } from "./hub.js";
+import { type Delays, withDelay } from "../loopback/conditions.ts";
+import type { CommandLine } from "../processes/programs.ts";
+import { Service } from "../processes/service.ts";
+import { until } from "../until.ts";
+import { FROM_A_LINK, type Hub } from "./hub.ts";
 
 export const DELAY_PROGRAMS = ["vde_switch", "wirefilter"] as const;
 

@@ -1,5 +1,5 @@
 /** Which packets the hub drops, as rules of nft. */
-import { FROM_A_LINK } from "./hub.js";
+import { FROM_A_LINK } from "./hub.ts";
 
 /** A packet is dropped if all of this is true of it. */
 export interface Packets {

@@ -3,7 +3,7 @@
  * kernel. Packets to an address without a link vanish.
  */
 import { join } from "node:path";
-import { Namespace } from "./namespace.js";
+import { Namespace } from "./namespace.ts";
 
 /** Matches the hub's ends of all links, in a rule of nft. */
 export const FROM_A_LINK = 'iifname "link-*"';

@@ -1,7 +1,7 @@
 /** The name server of a fleet's hosts. It knows the names of `hostNameOf`, which tests make up at any time, and no others. */
 import { createSocket } from "node:dgram";
 import { type Answer, AUTHORITATIVE_ANSWER, decode, encode, RECURSION_AVAILABLE } from "dns-packet";
-import { ipOf } from "../loopback/names.js";
+import { ipOf } from "../loopback/names.ts";
 
 const DNS_PORT = 53;
 const NXDOMAIN = 3;

@@ -1,9 +1,9 @@
 /** The process that the hosts' /etc/resolv.conf names. While it is stopped, lookups fail at once. While it is frozen, they time out. */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Service } from "../processes/service.js";
-import { until } from "../until.js";
-import type { Hub } from "./hub.js";
+import { Service } from "../processes/service.ts";
+import { until } from "../until.ts";
+import type { Hub } from "./hub.ts";
 
 const PROGRAM = fileURLToPath(new URL("./name-server.child.js", import.meta.url));
 

@@ -1,7 +1,7 @@
 /** A network namespace inside the sandbox. A file keeps it alive while no program runs in it. */
 import { writeFileSync } from "node:fs";
-import type { CommandLine } from "../processes/programs.js";
-import { run } from "../sandbox/command.js";
+import type { CommandLine } from "../processes/programs.ts";
+import { run } from "../sandbox/command.ts";
 
 export class Namespace {
   readonly file: string;

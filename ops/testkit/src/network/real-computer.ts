@@ -1,13 +1,13 @@
 /** A host on the real network: its own interface, resolver files, file system for data, and wall clock. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Computer } from "../fleet-network.js";
-import { RESOLVER_VARIABLE } from "../loopback/names.js";
-import type { Environment } from "../processes/commands.js";
-import { SmallDisk } from "../sandbox/small-disk.js";
-import { WrongClock } from "../sandbox/wrong-clock.js";
-import { type Hub, linkOf } from "./hub.js";
-import { Namespace } from "./namespace.js";
+import type { Computer } from "../fleet-network.ts";
+import { RESOLVER_VARIABLE } from "../loopback/names.ts";
+import type { Environment } from "../processes/commands.ts";
+import { SmallDisk } from "../sandbox/small-disk.ts";
+import { WrongClock } from "../sandbox/wrong-clock.ts";
+import { type Hub, linkOf } from "./hub.ts";
+import { Namespace } from "./namespace.ts";
 
 export const LOCALHOST = "127.0.0.1 localhost\n";
 const DEVICE = "eth0";

@@ -8,17 +8,17 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { assert, must } from "@patina/base";
 import { needs, skipBecause, type SkipOptions } from "@patina/base/testing";
-import type { Computer, FleetNetwork, Ports } from "../fleet-network.js";
-import { hostNameOf } from "../loopback/names.js";
-import type { Environment } from "../processes/commands.js";
-import { run } from "../sandbox/command.js";
-import { isInSandbox, SANDBOX_PROGRAMS, whyNoSandbox } from "../sandbox/sandbox.js";
-import { DELAY_PROGRAMS, DelayLines } from "./delay-lines.js";
-import { droppedIn, dropRules, type Packets } from "./drops.js";
-import { Hub } from "./hub.js";
-import { NameServer } from "./name-server.js";
-import { Namespace } from "./namespace.js";
-import { LOCALHOST, RealComputer } from "./real-computer.js";
+import type { Computer, FleetNetwork, Ports } from "../fleet-network.ts";
+import { hostNameOf } from "../loopback/names.ts";
+import type { Environment } from "../processes/commands.ts";
+import { run } from "../sandbox/command.ts";
+import { isInSandbox, SANDBOX_PROGRAMS, whyNoSandbox } from "../sandbox/sandbox.ts";
+import { DELAY_PROGRAMS, DelayLines } from "./delay-lines.ts";
+import { droppedIn, dropRules, type Packets } from "./drops.ts";
+import { Hub } from "./hub.ts";
+import { NameServer } from "./name-server.ts";
+import { Namespace } from "./namespace.ts";
+import { LOCALHOST, RealComputer } from "./real-computer.ts";
 
 const HOSTS_MAX = 252;
 const FLEETS_MAX = 255;

@@ -1,7 +1,7 @@
 /** A small app that no fault concerns. It changes all the time, so every delay that a fault causes for other apps shows in its lists. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Machine, Machines } from "../fleet/machines.js";
-import { succeeds } from "../until.js";
+import type { Machine, Machines } from "../fleet/machines.ts";
+import { succeeds } from "../until.ts";
 
 const PREFIX = "bystander";
 const REPLACE_EVERY_MS = 1000;

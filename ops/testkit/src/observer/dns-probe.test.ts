@@ -3,9 +3,9 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { decode, encode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
-import type { Host } from "../fleet/host.js";
-import type { Machine } from "../fleet/machines.js";
-import { askDns } from "./dns-probe.js";
+import type { Host } from "../fleet/host.ts";
+import type { Machine } from "../fleet/machines.ts";
+import { askDns } from "./dns-probe.ts";
 
 const [FRA, IAD_1, IAD_2] = ["10.0.1.1", "10.0.2.1", "10.0.2.2"];
 const RUNNING = [FRA, IAD_1, IAD_2].map((ip) => ({ ip, worker: { cluster: ip === FRA ? "fra" : "iad" } }) as Machine);

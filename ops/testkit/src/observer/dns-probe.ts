@@ -1,7 +1,7 @@
 /** Asks an agent's DNS for an app's addresses. One answer has only some of them, so it collects several. */
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
-import { DNS_DOMAIN } from "../fleet/host.js";
-import type { Ask, Question } from "./probe.js";
+import { DNS_DOMAIN } from "../fleet/host.ts";
+import type { Ask, Question } from "./probe.ts";
 
 /** Each machine is the first one of an answer in turn, so any two full turns have all of them. */
 const TURNS = 2;

@@ -1,7 +1,7 @@
 /** Keeps what was wrong with the answers to each question, and adds it up. */
-import { isBystander } from "./bystander.js";
-import type { Interface } from "./interfaces.js";
-import type { Gap } from "./probe.js";
+import { isBystander } from "./bystander.ts";
+import type { Interface } from "./interfaces.ts";
+import type { Gap } from "./probe.ts";
 
 /** What one interface at one host got wrong about one app. */
 export interface Finding {

@@ -1,8 +1,8 @@
 /** Asks for an app's endpoints over HTTPS with a token: through the published client, and as Consul's clients and Prometheus do. */
 import { PatinaClient, trustingFetch } from "@patina/api/client";
 import { connect, type ConnectOptions, type Endpoint, type Placement } from "@patina/client";
-import { until } from "../until.js";
-import type { Answer, Ask, Question, Traffic } from "./probe.js";
+import { until } from "../until.ts";
+import type { Answer, Ask, Question, Traffic } from "./probe.ts";
 
 export function askPlacement(question: Question): Ask {
   const patina = publishedClient(question);

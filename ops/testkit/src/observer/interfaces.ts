@@ -1,5 +1,5 @@
 /** Every interface through which clients find an app. */
-import { askDns, askDnsForNearest, askSrv } from "./dns-probe.js";
+import { askDns, askDnsForNearest, askSrv } from "./dns-probe.ts";
 import {
   askConsul,
   askEndpoints,
@@ -7,9 +7,9 @@ import {
   askPlacementEverywhere,
   askPrometheus,
   askWatch,
-} from "./http-probes.js";
-import type { Probe } from "./probe.js";
-import { askXds } from "./xds-probe.js";
+} from "./http-probes.ts";
+import type { Probe } from "./probe.ts";
+import { askXds } from "./xds-probe.ts";
 
 export const PROBES = {
   placement: { atWorkers: "fleet", lists: "address", open: askPlacement },

@@ -1,8 +1,8 @@
 /** Compares an answer with the machines that really ran. Faults of agents, disks or the network excuse nothing. */
-import type { Life } from "../fleet/machines.js";
-import type { Span, Verdict } from "./findings.js";
-import type { Answer, Probe } from "./probe.js";
-import { whyMisrouted } from "./traffic.js";
+import type { Life } from "../fleet/machines.ts";
+import type { Span, Verdict } from "./findings.ts";
+import type { Answer, Probe } from "./probe.ts";
+import { whyMisrouted } from "./traffic.ts";
 
 export interface Truth {
   readonly lives: readonly Readonly<Life>[];

@@ -2,16 +2,16 @@
 import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must } from "@patina/base";
-import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
-import type { Host } from "../fleet/host.js";
-import type { Life } from "../fleet/machines.js";
-import { NEAREST_FIRST } from "../fleet/provisioning.js";
-import { until } from "../until.js";
-import { changeBystander, isBystander, newBystanderApp } from "./bystander.js";
-import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.js";
-import { type Interface, INTERFACES, PROBES } from "./interfaces.js";
-import { judge, type Truth } from "./judge.js";
-import type { Ask, Probe } from "./probe.js";
+import { DEFAULT_APP, type Fleet } from "../fleet/fleet.ts";
+import type { Host } from "../fleet/host.ts";
+import type { Life } from "../fleet/machines.ts";
+import { NEAREST_FIRST } from "../fleet/provisioning.ts";
+import { until } from "../until.ts";
+import { changeBystander, isBystander, newBystanderApp } from "./bystander.ts";
+import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.ts";
+import { type Interface, INTERFACES, PROBES } from "./interfaces.ts";
+import { judge, type Truth } from "./judge.ts";
+import type { Ask, Probe } from "./probe.ts";
 
 export interface ObserverOptions {
   readonly apps: readonly string[];

@@ -1,6 +1,6 @@
 /** What the observer needs of each interface. */
-import type { Host } from "../fleet/host.js";
-import type { Machine } from "../fleet/machines.js";
+import type { Host } from "../fleet/host.ts";
+import type { Machine } from "../fleet/machines.ts";
 
 /** One question that is asked again and again. */
 export interface Question {

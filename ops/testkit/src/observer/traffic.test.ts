@@ -1,8 +1,8 @@
 /** The observer tells right shares of traffic from wrong ones, and stays cheap for large apps. */
 import { expect, test } from "vitest";
-import type { Host } from "../fleet/host.js";
-import type { Machine } from "../fleet/machines.js";
-import { whyMisrouted } from "./traffic.js";
+import type { Host } from "../fleet/host.ts";
+import type { Machine } from "../fleet/machines.ts";
+import { whyMisrouted } from "./traffic.ts";
 
 const WORKER = { cluster: "iad" } as Host;
 

@@ -1,8 +1,8 @@
 /** Compares where an answer sends a caller's traffic with what the caller's place and the machines' weights imply. It uses no code of the agents. */
-import type { Life, Machine } from "../fleet/machines.js";
-import type { Span } from "./findings.js";
-import type { Truth } from "./judge.js";
-import type { Traffic } from "./probe.js";
+import type { Life, Machine } from "../fleet/machines.ts";
+import type { Span } from "./findings.ts";
+import type { Truth } from "./judge.ts";
+import type { Traffic } from "./probe.ts";
 
 /** SRV weights have 255 steps. */
 const SHARE_TOLERANCE = 0.01;

@@ -1,7 +1,7 @@
 /** Follows an app over xDS, as a client without a region of its own. */
-import { XdsClient } from "../tools/xds-client.js";
-import { until } from "../until.js";
-import type { Ask, Question } from "./probe.js";
+import { XdsClient } from "../tools/xds-client.ts";
+import { until } from "../until.ts";
+import type { Ask, Question } from "./probe.ts";
 
 /** Answers with the last list of its stream. After that has ended, one question fails, and the next opens another. */
 export function askXds({ host, app, token, answerWithinMs, over }: Question): Ask {

@@ -1,8 +1,8 @@
 /** An agent from the outside: its process, and what its API tells about it. */
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, type OriginId } from "@patina/base";
-import { ExpectationFailed, until } from "../until.js";
-import { Service, type ServiceOptions } from "./service.js";
+import { ExpectationFailed, until } from "../until.ts";
+import { Service, type ServiceOptions } from "./service.ts";
 
 const READY_WITHIN_MS = 60_000;
 

@@ -1,6 +1,6 @@
 /** Waits until the agents of one cluster agree: on who is alive, and on their data. */
-import { until } from "../until.js";
-import type { Agent, Digest } from "./agent.js";
+import { until } from "../until.ts";
+import type { Agent, Digest } from "./agent.ts";
 
 const WITHIN_MS = 60_000;
 

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { constants } from "node:os";
 import { join } from "node:path";
 import type { Role } from "@patina/security";
-import { expectThat } from "../until.js";
-import { agentCommand, CHECKOUT, nodeOf, patinaIn } from "./programs.js";
+import { expectThat } from "../until.ts";
+import { agentCommand, CHECKOUT, nodeOf, patinaIn } from "./programs.ts";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,7 +1,7 @@
 /** The npm package without `npm pack`, which takes half a minute for its libraries. `npm run release` tries the real archive. */
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { CHECKOUT } from "./programs.js";
+import { CHECKOUT } from "./programs.ts";
 
 /** npm adds these to every package. */
 const ALWAYS = ["package.json", "README.md", "LICENSE"];

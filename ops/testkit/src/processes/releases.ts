@@ -3,7 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { basename, join } from "node:path";
 import { skipBecause, type SkipOptions } from "@patina/base/testing";
-import { CHECKOUT, nodeOf, OWN_NODE } from "./programs.js";
+import { CHECKOUT, nodeOf, OWN_NODE } from "./programs.ts";
 
 const RELEASES = [
   "b09532c",

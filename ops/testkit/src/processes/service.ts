@@ -2,8 +2,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { must } from "@patina/base";
-import { type Environment, QUICK_START } from "./commands.js";
-import type { CommandLine } from "./programs.js";
+import { type Environment, QUICK_START } from "./commands.ts";
+import type { CommandLine } from "./programs.ts";
 
 /** `RestartSec` of the units. */
 export const RESTART_AFTER_MS = 1000;

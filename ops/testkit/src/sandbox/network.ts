@@ -5,7 +5,7 @@
  *                                     ├─ link-1 ══ eth0 10.77.0.11   member 1
  */
 import { mkdirSync } from "node:fs";
-import { run } from "./command.js";
+import { run } from "./command.ts";
 
 const MEMBERS_MAX = 200;
 const FIRST_HOST = 10;

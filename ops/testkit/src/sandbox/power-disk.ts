@@ -21,10 +21,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, must } from "@patina/base";
 import { needs, skipBecause, type SkipOptions } from "@patina/base/testing";
-import type { Service } from "../processes/service.js";
-import { until } from "../until.js";
-import { run } from "./command.js";
-import { isInSandbox, SANDBOX_PROGRAMS, whyNoSandbox } from "./sandbox.js";
+import type { Service } from "../processes/service.ts";
+import { until } from "../until.ts";
+import { run } from "./command.ts";
+import { isInSandbox, SANDBOX_PROGRAMS, whyNoSandbox } from "./sandbox.ts";
 
 /** The image is a sparse file, so it takes only the space that is used. */
 const SIZE = "512M";

@@ -7,7 +7,7 @@ import { mkdtempSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { missingPrograms } from "@patina/base/testing";
-import type { CommandLine } from "../processes/programs.js";
+import type { CommandLine } from "../processes/programs.ts";
 
 export const SANDBOX_PROGRAMS = ["setpriv", "unshare", "nsenter", "mount", "ip", "tc", "nft"] as const;
 /** Tries everything that scenarios need from the kernel. */

@@ -1,7 +1,7 @@
 /** A file system in memory that can be filled completely, or made read-only. */
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "./command.js";
+import { run } from "./command.ts";
 
 const PIECE = Buffer.alloc(64 << 10);
 const SMALLEST_BYTES = 512;

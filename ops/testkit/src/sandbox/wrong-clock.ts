@@ -1,7 +1,7 @@
 /** A wrong wall clock for one process, by libfaketime. The monotonic clock stays right, and so do timers. */
 import { existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { until } from "../until.js";
+import { until } from "../until.ts";
 
 const LIBRARY = "libfaketimeMT.so.1";
 /** The library reads the offset again once more whole seconds than this have passed. */

@@ -1,6 +1,6 @@
 /** The versions of Docker and Podman that proofs run, each as Debian packages it, on a host with systemd. */
-import type { Software } from "./debian-root.js";
-import type { SystemdHost } from "./systemd-host.js";
+import type { Software } from "./debian-root.ts";
+import type { SystemdHost } from "./systemd-host.ts";
 
 export interface PackagedEngine {
   readonly program: "docker" | "podman";

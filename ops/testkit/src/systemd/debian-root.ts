@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import { outputOf, runCommand } from "../processes/commands.js";
+import { outputOf, runCommand } from "../processes/commands.ts";
 
 const CACHE = join(homedir(), ".cache/patina-test-programs");
 /** The hosts are booted by Debian 12's `systemd-nspawn`, so this computer needs no systemd. */

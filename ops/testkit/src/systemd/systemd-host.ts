@@ -12,9 +12,9 @@ import {
 } from "node:fs";
 import { machine } from "node:os";
 import { dirname, join } from "node:path";
-import { type CommandResult, outputOf, runCommand, type Started, startProgram } from "../processes/commands.js";
-import { CHECKOUT } from "../processes/programs.js";
-import { expectThat, until } from "../until.js";
+import { type CommandResult, outputOf, runCommand, type Started, startProgram } from "../processes/commands.ts";
+import { CHECKOUT } from "../processes/programs.ts";
+import { expectThat, until } from "../until.ts";
 
 export const BRIDGE = "br0";
 const BOOT_WITHIN_MS = 120_000;

@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { must } from "@patina/base";
 import { isInstalled, needsOtherUsers, skipBecause, type SkipOptions } from "@patina/base/testing";
-import { run } from "../sandbox/command.js";
-import { isInSandbox, sandboxed, whyNoSandbox } from "../sandbox/sandbox.js";
-import { expectThat } from "../until.js";
-import { debianRoot, hasDebianRoot, type Software } from "./debian-root.js";
-import { BRIDGE, removeCgroup, type Site, SystemdHost } from "./systemd-host.js";
+import { run } from "../sandbox/command.ts";
+import { isInSandbox, sandboxed, whyNoSandbox } from "../sandbox/sandbox.ts";
+import { expectThat } from "../until.ts";
+import { debianRoot, hasDebianRoot, type Software } from "./debian-root.ts";
+import { BRIDGE, removeCgroup, type Site, SystemdHost } from "./systemd-host.ts";
 
 /** Keeps the network namespace until its input ends. Without a fixed MAC address, the bridge would borrow one from a host's link. */
 const HOLD_BRIDGE = `ip link add ${BRIDGE} address 02:00:00:00:00:01 type bridge && ip link set ${BRIDGE} up && echo ready && exec cat`;

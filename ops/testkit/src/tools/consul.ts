@@ -2,8 +2,8 @@
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
-import { type Started, startProgram } from "../processes/commands.js";
-import { until } from "../until.js";
+import { type Started, startProgram } from "../processes/commands.ts";
+import { until } from "../until.ts";
 
 export interface RunningConsul extends Started {
   readonly url: string;

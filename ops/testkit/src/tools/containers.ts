@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert } from "@patina/base";
 import { needs, skipBecause, type SkipOptions } from "@patina/base/testing";
-import { runCommand, startProgram } from "../processes/commands.js";
-import { isInSandbox } from "../sandbox/sandbox.js";
-import { succeeds, until } from "../until.js";
+import { runCommand, startProgram } from "../processes/commands.ts";
+import { isInSandbox } from "../sandbox/sandbox.ts";
+import { succeeds, until } from "../until.ts";
 
 export interface Engine {
   readonly socket: string;

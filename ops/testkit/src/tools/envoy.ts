@@ -2,11 +2,11 @@
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
-import type { Fleet } from "../fleet/fleet.js";
-import type { Host } from "../fleet/host.js";
-import { type Started, startProgram } from "../processes/commands.js";
-import { CHECKOUT } from "../processes/programs.js";
-import type { Entrance } from "./proxies.js";
+import type { Fleet } from "../fleet/fleet.ts";
+import type { Host } from "../fleet/host.ts";
+import { type Started, startProgram } from "../processes/commands.ts";
+import { CHECKOUT } from "../processes/programs.ts";
+import type { Entrance } from "./proxies.ts";
 
 export interface RunningEnvoy extends Started {
   readonly entrance: Entrance;

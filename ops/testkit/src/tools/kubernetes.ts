@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { messageOf } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import { PATINA } from "../processes/programs.js";
-import { Service } from "../processes/service.js";
-import { expectThat, until } from "../until.js";
+import { PATINA } from "../processes/programs.ts";
+import { Service } from "../processes/service.ts";
+import { expectThat, until } from "../until.ts";
 
 export const KUBERNETES_PROGRAMS = ["etcd", "kube-apiserver", "kube-controller-manager"] as const;
 

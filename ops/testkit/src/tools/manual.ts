@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { CHECKOUT } from "../processes/programs.js";
+import { CHECKOUT } from "../processes/programs.ts";
 
 /** `place` is a page below `ops/guide`, such as `use/tables`, or one of its `##` sections, such as `integrate/proxies#Caddy`. */
 export function manualText(place: string, release = CHECKOUT): string {

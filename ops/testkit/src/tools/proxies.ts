@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import type { Fleet } from "../fleet/fleet.js";
-import type { Host } from "../fleet/host.js";
-import { type Started, startProgram } from "../processes/commands.js";
-import { manualBlocks } from "./manual.js";
+import type { Fleet } from "../fleet/fleet.ts";
+import type { Host } from "../fleet/host.ts";
+import { type Started, startProgram } from "../processes/commands.ts";
+import { manualBlocks } from "./manual.ts";
 
 export interface RunningTool extends Started {
   /** The machines of the app `hello` that it uses now, as sorted hosts. The machines must answer with their host. */

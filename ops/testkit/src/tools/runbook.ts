@@ -1,8 +1,8 @@
 /** Runs the commands of a runbook in their order, with values for its variables. */
 
-import type { CommandResult } from "../processes/commands.js";
-import { type ManualCommand, manualCommands } from "./manual.js";
-import { firstMissingLine } from "./shown-output.js";
+import type { CommandResult } from "../processes/commands.ts";
+import { type ManualCommand, manualCommands } from "./manual.ts";
+import { firstMissingLine } from "./shown-output.ts";
 
 const COMMAND = "patina ";
 

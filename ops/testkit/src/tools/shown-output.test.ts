@@ -1,6 +1,6 @@
 /** The manual's sample output may differ from a real run in numbers and spacing, but not in words or order. */
 import { expect, test } from "vitest";
-import { firstMissingLine } from "./shown-output.js";
+import { firstMissingLine } from "./shown-output.ts";
 
 const PRINTED = "id        rows\nab12cd34ef  1,200\ndone in 0.5 s\n";
 

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { messageOf } from "@patina/base";
-import type { Entrance } from "./proxies.js";
+import type { Entrance } from "./proxies.ts";
 
 const EVERY_MS = 20;
 /** A later answer is a failure. */

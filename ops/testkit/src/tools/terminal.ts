@@ -1,7 +1,7 @@
 /** Types the commands of a page into bash, for pages with more than `patina`: other programs, pipes, files and variables. */
-import { type Environment, outputOf, QUICK_START, type Started, startProgram } from "../processes/commands.js";
-import { PATINA } from "../processes/programs.js";
-import type { Runbook } from "./runbook.js";
+import { type Environment, outputOf, QUICK_START, type Started, startProgram } from "../processes/commands.ts";
+import { PATINA } from "../processes/programs.ts";
+import type { Runbook } from "./runbook.ts";
 
 /** By a text of the page, such as an address or a placeholder, what stands for it here. */
 type Replacements = Readonly<Record<string, string>>;

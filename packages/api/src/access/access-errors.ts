@@ -9,8 +9,8 @@
  * The fourth, `too-many`, means that the listener is full, or that the caller's address is rate-limited.
  */
 import { AppError } from "@patina/base";
-import type { Identified } from "./credential-rules.js";
-import { type Caller, hasRight, mayCall, type Need } from "../rights.js";
+import type { Identified } from "./credential-rules.ts";
+import { type Caller, hasRight, mayCall, type Need } from "../rights.ts";
 
 /** Longer app names are truncated in messages. */
 const APP_CHARS_MAX = 200;

@@ -1,14 +1,14 @@
 /** Decisions of the guard: foreign pages and names, the three modes, limits, and what a caller is told. */
 import { describe, expect, test } from "vitest";
 import { asAppError } from "@patina/base";
-import { Guard, type GuardOptions } from "./guard.js";
-import { ANONYMOUS } from "./identify.js";
-import { originOrHostProblem, isSafeName, nameIn } from "./origin.js";
-import { UnfitCallers } from "./refusals.js";
-import type { StoredToken } from "./token-check.js";
-import type { ApiRequest } from "./api-request.js";
-import type { AuditEntry } from "./audit-entry.js";
-import { hashOf } from "./token-text.js";
+import { Guard, type GuardOptions } from "./guard.ts";
+import { ANONYMOUS } from "./identify.ts";
+import { originOrHostProblem, isSafeName, nameIn } from "./origin.ts";
+import { UnfitCallers } from "./refusals.ts";
+import type { StoredToken } from "./token-check.ts";
+import type { ApiRequest } from "./api-request.ts";
+import type { AuditEntry } from "./audit-entry.ts";
+import { hashOf } from "./token-text.ts";
 
 describe("a request from a browser", () => {
   const isOurs = (name: string): boolean => isSafeName(name) || name === "worker-1.internal";

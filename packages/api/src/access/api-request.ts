@@ -4,8 +4,8 @@
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
-import type { RequestHandle } from "./lease.js";
-import type { Level, Need } from "../rights.js";
+import type { RequestHandle } from "./lease.ts";
+import type { Level, Need } from "../rights.ts";
 
 /** The prefix with which a listener for both IPv4 and IPv6 reports an IPv4 address. */
 export const IPV4_MAPPED_PREFIX = /^::ffff:/;

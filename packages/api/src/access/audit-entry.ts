@@ -2,8 +2,8 @@
  * Builds the line that the access guard writes to the audit log for a request that needed the `operate` permission,
  * whether the request was served or rejected.
  */
-import type { Caller } from "../rights.js";
-import type { ApiRequest } from "./api-request.js";
+import type { Caller } from "../rights.ts";
+import type { ApiRequest } from "./api-request.ts";
 
 /** What is logged about a request that needed the `operate` permission. */
 export interface AuditEntry {

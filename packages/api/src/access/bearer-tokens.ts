@@ -4,10 +4,10 @@
  * request looks the token up again, and checks that it has not expired or been revoked.
  */
 import { timingSafeEqual } from "node:crypto";
-import { isLevel, parseScope } from "../rights.js";
-import { type CheckedToken, checkToken, type StoredToken } from "./token-check.js";
-import { type Identified, type IdentifierOptions, remember } from "./credential-rules.js";
-import { hashOf, idInToken } from "./token-text.js";
+import { isLevel, parseScope } from "../rights.ts";
+import { type CheckedToken, checkToken, type StoredToken } from "./token-check.ts";
+import { type Identified, type IdentifierOptions, remember } from "./credential-rules.ts";
+import { hashOf, idInToken } from "./token-text.ts";
 
 const UNKNOWN_TOKEN = "the token is unknown here, or was revoked";
 

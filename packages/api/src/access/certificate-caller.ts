@@ -3,8 +3,8 @@
  * agent of `iad` is a _member_, an agent of another cluster is a _guest_, and a person or program is a _client_.
  */
 import { judgeCertificate, type ParsedCertificate } from "@patina/security";
-import { isLevel } from "../rights.js";
-import type { Identified, IdentifierOptions } from "./credential-rules.js";
+import { isLevel } from "../rights.ts";
+import type { Identified, IdentifierOptions } from "./credential-rules.ts";
 
 /** Judges the certificate now. During a long request, the caller's `whyEnded` judges it again. */
 export function certificateCaller(certificate: ParsedCertificate, rules: IdentifierOptions): Identified {

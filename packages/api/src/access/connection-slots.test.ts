@@ -1,7 +1,7 @@
 /** Which connection a full listener closes, over random histories. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ConnectionSlots } from "./connection-slots.js";
+import { ConnectionSlots } from "./connection-slots.ts";
 
 const MAX = 4;
 const step = fc.tuple(

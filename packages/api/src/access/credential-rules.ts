@@ -3,9 +3,9 @@
  * cached, but the credential is still judged at every request. This file has what both kinds of credential share.
  */
 import type { Addressee } from "@patina/security";
-import type { Caller } from "../rights.js";
-import type { ValidityPeriod } from "./expiry-warnings.js";
-import type { StoredToken, TokenRules } from "./token-check.js";
+import type { Caller } from "../rights.ts";
+import type { ValidityPeriod } from "./expiry-warnings.ts";
+import type { StoredToken, TokenRules } from "./token-check.ts";
 
 /** A verified caller, or the reason why its credential was rejected. */
 export type Identified = Caller | { readonly refused: string };

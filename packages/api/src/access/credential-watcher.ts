@@ -5,8 +5,8 @@
  *
  * Listening for revocations would not be enough, because an expiry causes no event.
  */
-import type { Caller } from "../rights.js";
-import type { RequestHandle } from "./lease.js";
+import type { Caller } from "../rights.ts";
+import type { RequestHandle } from "./lease.ts";
 
 /** A credential is checked this often while its request lasts. */
 const CHECK_EVERY_MS = 500;

@@ -1,6 +1,6 @@
 /** When a credential's end is worth a warning. */
 import { expect, test } from "vitest";
-import { countsAsUse, type ExpiringCredential, expiryWarningsText, isNearExpiry } from "./expiry-warnings.js";
+import { countsAsUse, type ExpiringCredential, expiryWarningsText, isNearExpiry } from "./expiry-warnings.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -11,17 +11,17 @@
  * an operator can fix such callers before switching to `enforce`.
  */
 import { type AppError, ERRORS, type Now } from "@patina/base";
-import { ANONYMOUS, Identifier } from "./identify.js";
-import { FailureLimiter, UnfitCallers } from "./refusals.js";
-import { type AdmittedRequest, createAdmittedRequest } from "./lease.js";
-import { claimSlot } from "./socket-slots.js";
-import { type Caller, mayCall, type Need } from "../rights.js";
-import { listenerFullError, permissionError, rateLimitError } from "./access-errors.js";
-import { type ApiRequest, IPV4_MAPPED_PREFIX, type RequestedAccess } from "./api-request.js";
-import { type AuditEntry, auditEntry } from "./audit-entry.js";
-import { CredentialWatcher } from "./credential-watcher.js";
-import { HostCheck } from "./host-check.js";
-import type { Identified, IdentifierOptions } from "./credential-rules.js";
+import { ANONYMOUS, Identifier } from "./identify.ts";
+import { FailureLimiter, UnfitCallers } from "./refusals.ts";
+import { type AdmittedRequest, createAdmittedRequest } from "./lease.ts";
+import { claimSlot } from "./socket-slots.ts";
+import { type Caller, mayCall, type Need } from "../rights.ts";
+import { listenerFullError, permissionError, rateLimitError } from "./access-errors.ts";
+import { type ApiRequest, IPV4_MAPPED_PREFIX, type RequestedAccess } from "./api-request.ts";
+import { type AuditEntry, auditEntry } from "./audit-entry.ts";
+import { CredentialWatcher } from "./credential-watcher.ts";
+import { HostCheck } from "./host-check.ts";
+import type { Identified, IdentifierOptions } from "./credential-rules.ts";
 
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];

@@ -5,8 +5,8 @@
  * - An `authorization` header that was signed for another agent is replayed here. The signed host reveals that.
  */
 import { AppError } from "@patina/base";
-import { type ApiRequest, IPV4_MAPPED_PREFIX } from "./api-request.js";
-import { type Addressed, originOrHostProblem, isSafeName, nameIn } from "./origin.js";
+import { type ApiRequest, IPV4_MAPPED_PREFIX } from "./api-request.ts";
+import { type Addressed, originOrHostProblem, isSafeName, nameIn } from "./origin.ts";
 
 /** Whose `Host` header must name this agent. The `Origin` header is checked in both cases. */
 type HostRule = "all-clients" | "browsers-only";

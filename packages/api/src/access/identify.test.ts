@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { signIdentity, signRequest } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import { expect, test } from "vitest";
-import { Identifier, type Presented } from "./identify.js";
+import { Identifier, type Presented } from "./identify.ts";
 
 const NOW = Date.UTC(2026, 8, 1);
 const issuer = new Issuer(NOW);

@@ -20,10 +20,10 @@ import {
   type SignedIdentity,
   verifyRequest,
 } from "@patina/security";
-import type { Caller } from "../rights.js";
-import { certificateCaller } from "./certificate-caller.js";
-import { BearerTokens } from "./bearer-tokens.js";
-import { type Identified, type IdentifierOptions, remember } from "./credential-rules.js";
+import type { Caller } from "../rights.ts";
+import { certificateCaller } from "./certificate-caller.ts";
+import { BearerTokens } from "./bearer-tokens.ts";
+import { type Identified, type IdentifierOptions, remember } from "./credential-rules.ts";
 
 /** The parts of a request that authentication needs. */
 export interface Presented {

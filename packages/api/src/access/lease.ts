@@ -2,7 +2,7 @@
  * An `AdmittedRequest` describes an API request that has passed the access check. It tells the route who is calling,
  * and signals when the route's work should stop.
  */
-import type { Caller } from "../rights.js";
+import type { Caller } from "../rights.ts";
 
 /** The response or the connection that a request's work depends on. Destroying it stops that work. */
 export interface RequestHandle {

@@ -8,13 +8,13 @@ import { matchesApp, must } from "@patina/base";
 import type { Tier } from "@patina/contract";
 import type { Context, MiddlewareHandler } from "hono";
 import { matchedRoutes } from "hono/route";
-import { declarationOf } from "../serve.js";
-import { rightMissing } from "./access-errors.js";
-import type { Guard } from "./guard.js";
-import { ANONYMOUS } from "./identify.js";
-import { type AdmittedRequest, createAdmittedRequest } from "./lease.js";
-import { apiRequestOf } from "./node-request.js";
-import { type Caller, type Level, mayCall } from "../rights.js";
+import { declarationOf } from "../serve.ts";
+import { rightMissing } from "./access-errors.ts";
+import type { Guard } from "./guard.ts";
+import { ANONYMOUS } from "./identify.ts";
+import { type AdmittedRequest, createAdmittedRequest } from "./lease.ts";
+import { apiRequestOf } from "./node-request.ts";
+import { type Caller, type Level, mayCall } from "../rights.ts";
 
 /** What the server passes with each request. */
 export interface ServerBindings {

@@ -7,9 +7,9 @@ import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import { OPERATION_HEADER } from "@patina/contract";
-import type { ApiRequest } from "./api-request.js";
-import type { RequestHandle } from "./lease.js";
-import type { Level } from "../rights.js";
+import type { ApiRequest } from "./api-request.ts";
+import type { RequestHandle } from "./lease.ts";
+import type { Level } from "../rights.ts";
 
 /**
  * Converts any request. `held` is the response, or the connection after an upgrade. The guard destroys `held` if the

@@ -4,7 +4,7 @@
  * under `api.access = "report"` but that `enforce` would reject, so that an operator can fix them before enforcing
  * access.
  */
-import type { RouteRight } from "../rights.js";
+import type { RouteRight } from "../rights.ts";
 
 /**
  * The most failures per address and minute; further failures get status 429. Tokens cannot be guessed, so the limit

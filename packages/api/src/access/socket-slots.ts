@@ -9,7 +9,7 @@
  * If the listener is full, either step may close another socket to make room. `ConnectionSlots` chooses which.
  */
 import type { Socket } from "node:net";
-import type { ConnectionSlots } from "./connection-slots.js";
+import type { ConnectionSlots } from "./connection-slots.ts";
 
 /**
  * The waiting connections of all listeners. They are keyed by their addresses, because TLS and HTTP/2 wrap the socket,

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { certificateId, extensionOf, type KeyPair, signGrant, takeoverOf } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { expect, test } from "vitest";
-import { checkToken, fingerprintOf, type StoredToken, type TokenRules } from "./token-check.js";
+import { checkToken, fingerprintOf, type StoredToken, type TokenRules } from "./token-check.ts";
 
 const NOW = 1_800_000_000_000;
 const at = NOW - 5000;

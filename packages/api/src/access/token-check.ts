@@ -7,7 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { type AuthoritiesOf, extensionOf, type Grant, verifyGrant, takeoverOf, tokenId } from "@patina/security";
-import { parseScope } from "../rights.js";
+import { parseScope } from "../rights.ts";
 
 /** Records who created a token. Tokens of earlier releases have no such record. */
 export interface TokenOrigin {

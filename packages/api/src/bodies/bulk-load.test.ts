@@ -3,8 +3,8 @@ import { AppError, asAppError, type ErrorCode, type RowWrite, type Write, type W
 import * as fc from "fast-check";
 import pLimit from "p-limit";
 import { describe, expect, test } from "vitest";
-import { type BulkLimits, defaultBulkLimits } from "./bulk-limits.js";
-import { BulkLoad, type OnError } from "./bulk-load.js";
+import { type BulkLimits, defaultBulkLimits } from "./bulk-limits.ts";
+import { BulkLoad, type OnError } from "./bulk-load.ts";
 
 const LIMITS: BulkLimits = {
   ...defaultBulkLimits,

@@ -12,11 +12,11 @@
  */
 import { type AppError, asAppError, type ErrorCode, type RowWrite, type Write, type WriteOutcome } from "@patina/base";
 import type { LimitFunction } from "p-limit";
-import { linesOf } from "./ndjson-lines.js";
-import { readObjectLine } from "./object-line.js";
-import { type Rejected, RejectedLines } from "./rejected-lines.js";
-import type { BulkLimits } from "./bulk-limits.js";
-import { atLine, LINE_ERRORS } from "./line-errors.js";
+import { linesOf } from "./ndjson-lines.ts";
+import { readObjectLine } from "./object-line.ts";
+import { type Rejected, RejectedLines } from "./rejected-lines.ts";
+import type { BulkLimits } from "./bulk-limits.ts";
+import { atLine, LINE_ERRORS } from "./line-errors.ts";
 
 /** Whether a load stops at an invalid line, or skips it and continues. */
 export type OnError = "stop" | "continue";

@@ -7,8 +7,8 @@ import { AppError, must } from "@patina/base";
 import type { Body, Route } from "@patina/contract";
 import type { Context } from "hono";
 import { z } from "zod";
-import type { ListLimit } from "./json-limits.js";
-import { jsonBody } from "./json-body.js";
+import type { ListLimit } from "./json-limits.ts";
+import { jsonBody } from "./json-body.ts";
 
 /**
  * The most items in a list other than one of rows or statements. It is enforced before parsing, because zod would

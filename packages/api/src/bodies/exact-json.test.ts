@@ -3,11 +3,11 @@ import type { Write, WriteOutcome } from "@patina/base";
 import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { defaultBulkLimits } from "./bulk-limits.js";
-import { LongNumber, parseExactly, parseStatementsExactly, stringifyExactly } from "./exact-json.js";
-import { addObjectRoutes } from "../routes/object-routes.js";
-import { problemResponse } from "../problem.js";
-import { parseStatement } from "./statement.js";
+import { defaultBulkLimits } from "./bulk-limits.ts";
+import { LongNumber, parseExactly, parseStatementsExactly, stringifyExactly } from "./exact-json.ts";
+import { addObjectRoutes } from "../routes/object-routes.ts";
+import { problemResponse } from "../problem.ts";
+import { parseStatement } from "./statement.ts";
 
 test.each([
   ["9007199254740991", 9007199254740991],

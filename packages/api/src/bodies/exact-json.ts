@@ -19,7 +19,7 @@ import {
   type ListLimit,
   PARTS_MAX,
   tooManyParts,
-} from "./json-limits.js";
+} from "./json-limits.ts";
 
 /**
  * A number that is kept as text, because neither a 64-bit integer nor a floating-point number represents it exactly.

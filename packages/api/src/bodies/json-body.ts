@@ -4,8 +4,8 @@
  */
 import { AppError } from "@patina/base";
 import type { Context } from "hono";
-import { parseExactly } from "./exact-json.js";
-import type { ListLimit } from "./json-limits.js";
+import { parseExactly } from "./exact-json.ts";
+import type { ListLimit } from "./json-limits.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 

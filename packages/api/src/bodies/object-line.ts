@@ -4,8 +4,8 @@
  */
 import { AppError, messageOf, type SqlValue } from "@patina/base";
 import { parse, type ParseError } from "jsonc-parser";
-import { parseExactly } from "./exact-json.js";
-import { toSqlValue } from "./statement.js";
+import { parseExactly } from "./exact-json.ts";
+import { toSqlValue } from "./statement.ts";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 

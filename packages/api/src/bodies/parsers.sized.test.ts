@@ -2,10 +2,10 @@
 import { Readable } from "node:stream";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseExactly, parseKeepingReals, stringifyExactly } from "./exact-json.js";
-import { linesOf } from "./ndjson-lines.js";
-import { readObjectLine } from "./object-line.js";
-import { parseTransaction } from "./statement.js";
+import { parseExactly, parseKeepingReals, stringifyExactly } from "./exact-json.ts";
+import { linesOf } from "./ndjson-lines.ts";
+import { readObjectLine } from "./object-line.ts";
+import { parseTransaction } from "./statement.ts";
 
 const TRANSACTION =
   '["a", ["b", [1, 2.0, 9007199254740993, [0, 255], null]], {"query": "c\\"", "named_params": {":x": {"y": 1e30}}}]';

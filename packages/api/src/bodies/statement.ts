@@ -6,10 +6,10 @@
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { API, type Body } from "@patina/contract";
 import type { Context } from "hono";
-import { validateBody, mismatch } from "./declared-body.js";
-import { LongNumber, parseStatementsExactly, stringifyExactly, WholeReal } from "./exact-json.js";
-import { jsonBody } from "./json-body.js";
-import type { ListLimit } from "./json-limits.js";
+import { validateBody, mismatch } from "./declared-body.ts";
+import { LongNumber, parseStatementsExactly, stringifyExactly, WholeReal } from "./exact-json.ts";
+import { jsonBody } from "./json-body.ts";
+import type { ListLimit } from "./json-limits.ts";
 
 /** The most statements in one transaction. This is twice the number of rows that a transaction may change. */
 const STATEMENTS_MAX = 100_000;

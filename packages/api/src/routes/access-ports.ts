@@ -4,9 +4,9 @@
  * it created, unless the operator asks to keep them.
  */
 import type { API, Body } from "@patina/contract";
-import type { UnfitCallers } from "../access/refusals.js";
-import type { CheckedToken, StoredToken } from "../access/token-check.js";
-import type { Caller } from "../rights.js";
+import type { UnfitCallers } from "../access/refusals.ts";
+import type { CheckedToken, StoredToken } from "../access/token-check.ts";
+import type { Caller } from "../rights.ts";
 
 export interface TokensPort {
   list(): readonly StoredToken[];

@@ -8,14 +8,14 @@
 import { AppError } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
-import { idInToken } from "../access/token-text.js";
-import { setAuditDetail, admittedRequestOf } from "../access/middleware.js";
-import { type CheckedToken, fingerprintOf, type StoredToken } from "../access/token-check.js";
-import { bodyOf } from "../bodies/declared-body.js";
-import type { EventsPort } from "../events-port.js";
-import { parseScope } from "../rights.js";
-import { serve } from "../serve.js";
-import type { AccessPort, KeptTokens, ListedJoinToken } from "./access-ports.js";
+import { idInToken } from "../access/token-text.ts";
+import { setAuditDetail, admittedRequestOf } from "../access/middleware.ts";
+import { type CheckedToken, fingerprintOf, type StoredToken } from "../access/token-check.ts";
+import { bodyOf } from "../bodies/declared-body.ts";
+import type { EventsPort } from "../events-port.ts";
+import { parseScope } from "../rights.ts";
+import { serve } from "../serve.ts";
+import type { AccessPort, KeptTokens, ListedJoinToken } from "./access-ports.ts";
 
 export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPort): void {
   addTokenRoutes(app, access, events);

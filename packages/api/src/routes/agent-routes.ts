@@ -7,21 +7,21 @@
 import { AppError } from "@patina/base";
 import { API, openApiDocument, type Tier } from "@patina/contract";
 import { Hono } from "hono";
-import type { Guard } from "../access/guard.js";
-import { guardRoutes, type TierAccess } from "../access/middleware.js";
-import { routesOf, serve } from "../serve.js";
-import { limitBodies } from "../server/body-limit.js";
-import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-limits.js";
-import { endBodyOfHead } from "../server/head-body.js";
-import { type OnAnswered, timeRoutes } from "../server/timing.js";
-import type { AccessPort } from "./access-ports.js";
-import { addAccessRoutes } from "./access-routes.js";
-import { tellIfBehind } from "./caught-up.js";
-import { addEventRoutes } from "./event-routes.js";
-import { addHandoffRoutes } from "./handoff-routes.js";
-import { addIntegrityRoutes } from "./integrity-routes.js";
-import { addMemberRoutes } from "./member-routes.js";
-import { addObjectRoutes, isObjectStream } from "./object-routes.js";
+import type { Guard } from "../access/guard.ts";
+import { guardRoutes, type TierAccess } from "../access/middleware.ts";
+import { routesOf, serve } from "../serve.ts";
+import { limitBodies } from "../server/body-limit.ts";
+import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-limits.ts";
+import { endBodyOfHead } from "../server/head-body.ts";
+import { type OnAnswered, timeRoutes } from "../server/timing.ts";
+import type { AccessPort } from "./access-ports.ts";
+import { addAccessRoutes } from "./access-routes.ts";
+import { tellIfBehind } from "./caught-up.ts";
+import { addEventRoutes } from "./event-routes.ts";
+import { addHandoffRoutes } from "./handoff-routes.ts";
+import { addIntegrityRoutes } from "./integrity-routes.ts";
+import { addMemberRoutes } from "./member-routes.ts";
+import { addObjectRoutes, isObjectStream } from "./object-routes.ts";
 import type {
   AgentPort,
   CheckpointsPort,
@@ -29,14 +29,14 @@ import type {
   IntegrityPort,
   LiveQueriesPort,
   OwnersPort,
-} from "../ports.js";
-import { problemResponse } from "../problem.js";
-import { addRewriteRoutes, type RewritePort, type SalvagePort } from "./rewrite-routes.js";
-import { addSchemaRoutes } from "./schema-routes.js";
-import { addCheckpointRoutes } from "./checkpoint-routes.js";
-import { addSqlRoutes } from "./sql-routes.js";
-import { addStateRoutes } from "./state-routes.js";
-import { addSubscriptionRoutes } from "./subscription-routes.js";
+} from "../ports.ts";
+import { problemResponse } from "../problem.ts";
+import { addRewriteRoutes, type RewritePort, type SalvagePort } from "./rewrite-routes.ts";
+import { addSchemaRoutes } from "./schema-routes.ts";
+import { addCheckpointRoutes } from "./checkpoint-routes.ts";
+import { addSqlRoutes } from "./sql-routes.ts";
+import { addStateRoutes } from "./state-routes.ts";
+import { addSubscriptionRoutes } from "./subscription-routes.ts";
 
 export interface ApiLimits {
   readonly bodyBytesMax: number;

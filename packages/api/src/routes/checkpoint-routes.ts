@@ -5,9 +5,9 @@
  */
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
-import { bodyOf } from "../bodies/declared-body.js";
-import { serve } from "../serve.js";
-import type { CheckpointsPort, GenerationsPort } from "../ports.js";
+import { bodyOf } from "../bodies/declared-body.ts";
+import { serve } from "../serve.ts";
+import type { CheckpointsPort, GenerationsPort } from "../ports.ts";
 
 export function addCheckpointRoutes(
   app: Hono,

@@ -6,10 +6,10 @@
 import { AppError, readTime } from "@patina/base";
 import { API, EVENTS_PAGE } from "@patina/contract";
 import type { Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { bodyOf } from "../bodies/declared-body.js";
-import type { EventsPort } from "../events-port.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { bodyOf } from "../bodies/declared-body.ts";
+import type { EventsPort } from "../events-port.ts";
+import { serve } from "../serve.ts";
 
 export function addEventRoutes(app: Hono, events: EventsPort, wallMs: () => number): void {
   serve(app, API.listEvents, (c) => {

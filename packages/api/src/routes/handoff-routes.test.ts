@@ -2,9 +2,9 @@
 import { AppError, type Handoff, type Write } from "@patina/base";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { addHandoffRoutes } from "./handoff-routes.js";
-import type { OwnersPort } from "../ports.js";
-import { problemResponse } from "../problem.js";
+import { addHandoffRoutes } from "./handoff-routes.ts";
+import type { OwnersPort } from "../ports.ts";
+import { problemResponse } from "../problem.ts";
 
 const asked: Handoff[] = [];
 const owners: OwnersPort = {

@@ -6,12 +6,12 @@
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { validateBodyItems, INNER_LISTS } from "../bodies/declared-body.js";
-import { jsonBody } from "../bodies/json-body.js";
-import type { AgentPort, OwnersPort } from "../ports.js";
-import { toSqlValue } from "../bodies/statement.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { validateBodyItems, INNER_LISTS } from "../bodies/declared-body.ts";
+import { jsonBody } from "../bodies/json-body.ts";
+import type { AgentPort, OwnersPort } from "../ports.ts";
+import { toSqlValue } from "../bodies/statement.ts";
+import { serve } from "../serve.ts";
 
 type RequestedHandoff = Body<typeof API.handOff>[number];
 

@@ -7,11 +7,11 @@
 import { AppError, hlcToMs } from "@patina/base";
 import { API, QUARANTINE_PAGE } from "@patina/contract";
 import type { Context, Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { bodyOf, validateBody } from "../bodies/declared-body.js";
-import type { EventsPort } from "../events-port.js";
-import type { IntegrityPort } from "../ports.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { bodyOf, validateBody } from "../bodies/declared-body.ts";
+import type { EventsPort } from "../events-port.ts";
+import type { IntegrityPort } from "../ports.ts";
+import { serve } from "../serve.ts";
 
 export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: EventsPort): void {
   serve(app, API.listQuarantine, (c) => {

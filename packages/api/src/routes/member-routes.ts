@@ -9,10 +9,10 @@ import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Member } from "@patina/membership";
 import type { Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { bodyOf } from "../bodies/declared-body.js";
-import type { AgentPort } from "../ports.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { bodyOf } from "../bodies/declared-body.ts";
+import type { AgentPort } from "../ports.ts";
+import { serve } from "../serve.ts";
 
 export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.listMembers, () => {

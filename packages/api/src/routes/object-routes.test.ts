@@ -2,9 +2,9 @@
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { defaultBulkLimits } from "../bodies/bulk-limits.js";
-import { addObjectRoutes, type ObjectsPort } from "./object-routes.js";
-import { problemResponse } from "../problem.js";
+import { defaultBulkLimits } from "../bodies/bulk-limits.ts";
+import { addObjectRoutes, type ObjectsPort } from "./object-routes.ts";
+import { problemResponse } from "../problem.ts";
 
 const URL = "http://agent/v1/tables/t/rows";
 const STREAM = { "content-type": "application/x-ndjson; charset=utf-8" };

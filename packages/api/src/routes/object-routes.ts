@@ -10,17 +10,17 @@
 import { AppError, type RowWrite, valueToJson } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Context, Hono } from "hono";
-import { rightMissing } from "../access/access-errors.js";
-import { assertMayAccessApp, admittedRequestOf } from "../access/middleware.js";
-import type { BulkLimits } from "../bodies/bulk-limits.js";
-import { conditionOf, etagOf, assertNoEtagCondition } from "../bodies/condition.js";
-import { validateBodyItems } from "../bodies/declared-body.js";
-import { jsonBody } from "../bodies/json-body.js";
-import { toValues } from "../bodies/object-line.js";
-import type { AgentPort } from "../ports.js";
-import { serve } from "../serve.js";
-import { RunningLoads } from "./running-loads.js";
-import { parseOnError, type RowAction, rowOptions, type Written } from "./write-options.js";
+import { rightMissing } from "../access/access-errors.ts";
+import { assertMayAccessApp, admittedRequestOf } from "../access/middleware.ts";
+import type { BulkLimits } from "../bodies/bulk-limits.ts";
+import { conditionOf, etagOf, assertNoEtagCondition } from "../bodies/condition.ts";
+import { validateBodyItems } from "../bodies/declared-body.ts";
+import { jsonBody } from "../bodies/json-body.ts";
+import { toValues } from "../bodies/object-line.ts";
+import type { AgentPort } from "../ports.ts";
+import { serve } from "../serve.ts";
+import { RunningLoads } from "./running-loads.ts";
+import { parseOnError, type RowAction, rowOptions, type Written } from "./write-options.ts";
 
 /**
  * Reading this table needs a special permission. An exact comparison is enough, because rows are read only by a table's

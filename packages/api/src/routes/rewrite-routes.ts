@@ -5,11 +5,11 @@
  */
 import { type Answer, API, type Body, NDJSON } from "@patina/contract";
 import type { Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { bodyOf } from "../bodies/declared-body.js";
-import type { EventsPort } from "../events-port.js";
-import type { Requester } from "../ports.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { bodyOf } from "../bodies/declared-body.ts";
+import type { EventsPort } from "../events-port.ts";
+import type { Requester } from "../ports.ts";
+import { serve } from "../serve.ts";
 
 const ID_CHARS_SHOWN = 12;
 

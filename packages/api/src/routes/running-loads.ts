@@ -7,14 +7,14 @@
 import { AppError, asAppError } from "@patina/base";
 import type { Context } from "hono";
 import pLimit from "p-limit";
-import { admittedRequestOf } from "../access/middleware.js";
-import type { BulkLimits } from "../bodies/bulk-limits.js";
-import { BulkLoad, type OnError } from "../bodies/bulk-load.js";
-import { conditionOf, assertNoEtagCondition } from "../bodies/condition.js";
-import type { AgentPort } from "../ports.js";
-import { problemResponse } from "../problem.js";
-import { bodyChunks } from "./body-chunks.js";
-import { parseOnError, type RowAction, rowOptions, type Written } from "./write-options.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import type { BulkLimits } from "../bodies/bulk-limits.ts";
+import { BulkLoad, type OnError } from "../bodies/bulk-load.ts";
+import { conditionOf, assertNoEtagCondition } from "../bodies/condition.ts";
+import type { AgentPort } from "../ports.ts";
+import { problemResponse } from "../problem.ts";
+import { bodyChunks } from "./body-chunks.ts";
+import { parseOnError, type RowAction, rowOptions, type Written } from "./write-options.ts";
 
 type RowWriter = Pick<AgentPort, "write" | "origin">;
 

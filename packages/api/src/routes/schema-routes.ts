@@ -6,10 +6,10 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
-import { admittedRequestOf } from "../access/middleware.js";
-import { bodyOf } from "../bodies/declared-body.js";
-import type { AgentPort, SchemaPlan } from "../ports.js";
-import { serve } from "../serve.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { bodyOf } from "../bodies/declared-body.ts";
+import type { AgentPort, SchemaPlan } from "../ports.ts";
+import { serve } from "../serve.ts";
 
 export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.getSchema, () => ({ ...agent.schema(), files: agent.schemaFiles() }));

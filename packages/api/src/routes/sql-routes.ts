@@ -7,11 +7,11 @@ import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { API, type GivenAnswer, NDJSON } from "@patina/contract";
 import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
-import { admittedRequestOf } from "../access/middleware.js";
-import { serve } from "../serve.js";
-import type { AgentPort } from "../ports.js";
-import { problemOf, problemResponse } from "../problem.js";
-import { parseStatement, parseTransaction, STATEMENT_LIST, statementsBody } from "../bodies/statement.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { serve } from "../serve.ts";
+import type { AgentPort } from "../ports.ts";
+import { problemOf, problemResponse } from "../problem.ts";
+import { parseStatement, parseTransaction, STATEMENT_LIST, statementsBody } from "../bodies/statement.ts";
 
 export function addSqlRoutes(app: Hono, agent: AgentPort, monotonicMs: () => number, parametersMax: number): void {
   serve(app, API.transact, async (c) => {

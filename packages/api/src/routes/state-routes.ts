@@ -4,9 +4,9 @@
  */
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
-import { isReader } from "../access/middleware.js";
-import { serve } from "../serve.js";
-import type { AgentPort } from "../ports.js";
+import { isReader } from "../access/middleware.ts";
+import { serve } from "../serve.ts";
+import type { AgentPort } from "../ports.ts";
 
 export function addStateRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.getDigest, (c) => {

@@ -10,10 +10,10 @@ import { AppError } from "@patina/base";
 import { API, NDJSON } from "@patina/contract";
 import { type Context, type Hono } from "hono";
 import { stream } from "hono/streaming";
-import { admittedRequestOf } from "../access/middleware.js";
-import { serve } from "../serve.js";
-import type { AttachOptions, LiveQueriesPort, LiveQuery } from "../ports.js";
-import { parseStatement, statementsBody } from "../bodies/statement.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { serve } from "../serve.ts";
+import type { AttachOptions, LiveQueriesPort, LiveQuery } from "../ports.ts";
+import { parseStatement, statementsBody } from "../bodies/statement.ts";
 
 export function addSubscriptionRoutes(app: Hono, liveQueries: LiveQueriesPort, parametersMax: number): void {
   serve(app, API.subscribe, async (c) => {

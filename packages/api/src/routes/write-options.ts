@@ -7,7 +7,7 @@
 import { AppError, type RowWrite } from "@patina/base";
 import type { API, GivenAnswer } from "@patina/contract";
 import type { Context } from "hono";
-import type { OnError } from "../bodies/bulk-load.js";
+import type { OnError } from "../bodies/bulk-load.ts";
 
 export type RowAction = "put" | "delete";
 

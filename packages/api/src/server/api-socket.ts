@@ -4,7 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { type RawData, WebSocket } from "ws";
-import { destroyOnError } from "./port.js";
+import { destroyOnError } from "./port.ts";
 
 /** One client's socket. */
 export interface ApiSocket {

@@ -3,10 +3,10 @@ import { Agent, request } from "node:http";
 import { text } from "node:stream/consumers";
 import { Hono } from "hono";
 import { afterAll, expect, test } from "vitest";
-import { limitBodies } from "./body-limit.js";
-import { jsonBody } from "../bodies/json-body.js";
-import { problemResponse } from "../problem.js";
-import { serveApi } from "./server.js";
+import { limitBodies } from "./body-limit.ts";
+import { jsonBody } from "../bodies/json-body.ts";
+import { problemResponse } from "../problem.ts";
+import { serveApi } from "./server.ts";
 
 const app = new Hono();
 app.onError((thrown) => problemResponse(thrown));

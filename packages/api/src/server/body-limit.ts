@@ -10,9 +10,9 @@ import type { IncomingMessage } from "node:http";
 import { AppError } from "@patina/base";
 import type { Context, MiddlewareHandler } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import { admittedRequestOf } from "../access/middleware.js";
-import { problemResponse } from "../problem.js";
-import { BodyBudget, type BodyBudgetLimits, defaultBodyBudget } from "./body-budget.js";
+import { admittedRequestOf } from "../access/middleware.ts";
+import { problemResponse } from "../problem.ts";
+import { BodyBudget, type BodyBudgetLimits, defaultBodyBudget } from "./body-budget.ts";
 
 /** How long a large body may take to arrive. The time is limited because the body occupies part of the budget. */
 const ARRIVES_WITHIN_MS = 120_000;

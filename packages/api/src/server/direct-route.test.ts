@@ -4,7 +4,7 @@ import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { withFastPath } from "./direct-route.js";
+import { withFastPath } from "./direct-route.ts";
 
 const server = createServer(
   withFastPath(

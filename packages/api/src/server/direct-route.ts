@@ -4,8 +4,8 @@
  * respond without the framework. Anything unusual, including every error, falls back to the normal route.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { destroyOnError } from "./port.js";
-import { isSimpleGet } from "./simple-get.js";
+import { destroyOnError } from "./port.ts";
+import { isSimpleGet } from "./simple-get.ts";
 
 export interface DirectAnswer {
   readonly status: number;

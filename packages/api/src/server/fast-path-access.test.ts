@@ -7,12 +7,12 @@ import { certificateId, type KeyPair, signIdentity } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { Hono } from "hono";
 import { afterAll, expect, test } from "vitest";
-import type { ApiRequest } from "../access/api-request.js";
-import { Guard } from "../access/guard.js";
-import { hashOf } from "../access/token-text.js";
-import type { ServerBindings } from "../access/middleware.js";
-import { apiRequestOf } from "../access/node-request.js";
-import { serveApi } from "./server.js";
+import type { ApiRequest } from "../access/api-request.ts";
+import { Guard } from "../access/guard.ts";
+import { hashOf } from "../access/token-text.ts";
+import type { ServerBindings } from "../access/middleware.ts";
+import { apiRequestOf } from "../access/node-request.ts";
+import { serveApi } from "./server.ts";
 
 const NOW = Date.now();
 const TOKEN = `patina_${"1".repeat(16)}_${"a".repeat(43)}`;

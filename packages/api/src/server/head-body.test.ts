@@ -2,8 +2,8 @@
 import { Hono } from "hono";
 import { stream } from "hono/streaming";
 import { expect, test } from "vitest";
-import { endBodyOfHead } from "./head-body.js";
-import { serveApi } from "./server.js";
+import { endBodyOfHead } from "./head-body.ts";
+import { serveApi } from "./server.ts";
 
 test("gets the headers of a GET, and the stream ends", async () => {
   const app = new Hono();

@@ -8,7 +8,7 @@
  */
 import { IncomingMessage, type Server } from "node:http";
 import type { Socket } from "node:net";
-import { refuseLargeHeaders } from "./refusal.js";
+import { refuseLargeHeaders } from "./refusal.ts";
 
 /** Unlike the server's option `shouldUpgradeCallback`, this class also records that the request had an offer. */
 export class ServerRequest extends IncomingMessage {

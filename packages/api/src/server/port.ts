@@ -7,11 +7,11 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
-import { registerConnection } from "../access/socket-slots.js";
-import { ConnectionSlots } from "../access/connection-slots.js";
-import { defaultServerLimits } from "./server-limits.js";
-import { UnreadBytes } from "./unread-bytes.js";
-import { type Certificate, OptionalTls, type ProtocolTls } from "./optional-tls.js";
+import { registerConnection } from "../access/socket-slots.ts";
+import { ConnectionSlots } from "../access/connection-slots.ts";
+import { defaultServerLimits } from "./server-limits.ts";
+import { UnreadBytes } from "./unread-bytes.ts";
+import { type Certificate, OptionalTls, type ProtocolTls } from "./optional-tls.ts";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
 

@@ -7,7 +7,7 @@ import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import { RequestError } from "@hono/node-server";
 import { AppError } from "@patina/base";
-import { problemResponse } from "../problem.js";
+import { problemResponse } from "../problem.ts";
 
 /**
  * How long a rejected client may keep sending. Closing a connection that has unread bytes would reset it, and the

@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { stream } from "hono/streaming";
 import { expect, test } from "vitest";
-import { serveApi } from "./server.js";
+import { serveApi } from "./server.ts";
 
 test("a running request is answered, an open stream ends, and new connections are refused", async () => {
   let [onAsked, answer] = [(): void => undefined, (_text: string): void => undefined];

@@ -8,17 +8,17 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { hasOverdueJobs } from "@patina/system";
 import type { Hono } from "hono";
-import type { Guard } from "../access/guard.js";
-import type { TierAccess } from "../access/middleware.js";
-import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
-import type { Level } from "../rights.js";
-import { type DirectRoute, withFastPath } from "./direct-route.js";
-import { limitHeadersAfterOffers, ServerRequest } from "./offers.js";
-import { limitPipelining } from "./pipelining.js";
-import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
-import { refuseUnreadable, responseToUnrouted } from "./refusal.js";
-import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
-import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
+import type { Guard } from "../access/guard.ts";
+import type { TierAccess } from "../access/middleware.ts";
+import { apiRequestOf, quickRequestOf } from "../access/node-request.ts";
+import type { Level } from "../rights.ts";
+import { type DirectRoute, withFastPath } from "./direct-route.ts";
+import { limitHeadersAfterOffers, ServerRequest } from "./offers.ts";
+import { limitPipelining } from "./pipelining.ts";
+import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.ts";
+import { refuseUnreadable, responseToUnrouted } from "./refusal.ts";
+import { defaultServerLimits, type ServerLimits } from "./server-limits.ts";
+import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.ts";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;

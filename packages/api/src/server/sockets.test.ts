@@ -7,9 +7,9 @@ import { setImmediate } from "node:timers/promises";
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import type { Port } from "./port.js";
-import { serveApi } from "./server.js";
-import type { SocketHandler } from "./sockets.js";
+import type { Port } from "./port.ts";
+import { serveApi } from "./server.ts";
+import type { SocketHandler } from "./sockets.ts";
 
 const app = new Hono();
 app.get("/livez", (c) => c.text("alive"));

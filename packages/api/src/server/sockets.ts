@@ -7,14 +7,14 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { WebSocketServer } from "ws";
-import { ConnectionSlots } from "../access/connection-slots.js";
-import type { AdmittedRequest } from "../access/lease.js";
-import type { Caller, Need } from "../rights.js";
-import { destroyOnError } from "./port.js";
-import { refuse } from "./refusal.js";
-import type { ServerLimits } from "./server-limits.js";
-import { takeUpgrades } from "./upgrades.js";
-import { type ApiSocket, wrapWebSocket } from "./api-socket.js";
+import { ConnectionSlots } from "../access/connection-slots.ts";
+import type { AdmittedRequest } from "../access/lease.ts";
+import type { Caller, Need } from "../rights.ts";
+import { destroyOnError } from "./port.ts";
+import { refuse } from "./refusal.ts";
+import type { ServerLimits } from "./server-limits.ts";
+import { takeUpgrades } from "./upgrades.ts";
+import { type ApiSocket, wrapWebSocket } from "./api-socket.ts";
 
 /**
  * Handles a newly opened socket. `caller` is undefined if the API has no access guard, and `share` is the key under

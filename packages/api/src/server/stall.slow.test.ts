@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { everySeconds, hasOverdueJobs } from "@patina/system";
 import { Hono } from "hono";
 import { expect, onTestFinished, test } from "vitest";
-import { serveApi } from "./server.js";
+import { serveApi } from "./server.ts";
 
 const stall = (ms: number): string => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { UnreadBytes } from "./unread-bytes.js";
+import { UnreadBytes } from "./unread-bytes.ts";
 
 /** More than the kernel takes. */
 const ANSWER = Buffer.alloc(48 << 20);

@@ -7,8 +7,8 @@ import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Proof } from "@patina/checkpoint";
 import { OneShotProcess } from "@patina/system";
-import type { StoreLocation } from "../store/store-setting.js";
-import type { Drill } from "./drill.js";
+import type { StoreLocation } from "../store/store-setting.ts";
+import type { Drill } from "./drill.ts";
 
 /** Includes the store's location, since each process opens the object store itself. */
 export type DrillRequest = Omit<Drill, "objects" | "monotonicMs"> & StoreLocation;

@@ -19,7 +19,7 @@ import {
   isDamage,
 } from "@patina/checkpoint";
 import { compareSample } from "@patina/database";
-import { withTemporaryRestore } from "../restoring/restore-chains.js";
+import { withTemporaryRestore } from "../restoring/restore-chains.ts";
 
 export interface Drill {
   readonly objects: ObjectStore;

@@ -3,8 +3,8 @@
  * for that costs requests to the object store, so an agent checks only at startup, at its turn among the members, and
  * more often while something is wrong. This class keeps that schedule.
  */
-import { CheckTurns } from "../schedule/check-turns.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { CheckTurns } from "../schedule/check-turns.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 /** The interval between checks while writes are missing, or after a check has failed. */
 const CHECK_AGAIN_MS = 30_000;

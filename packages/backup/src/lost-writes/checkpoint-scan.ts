@@ -9,10 +9,10 @@
  */
 import { authoritiesOf, hasAllWritesOf, type Manifest, readNewestManifests } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type ReplicatedDatabase } from "@patina/database";
-import { rejectionCheck, revokedHostsIn } from "../restoring/trust.js";
-import { newestAnnouncedMs } from "../schedule/announced.js";
-import { holdsWrites } from "./held-writes.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { rejectionCheck, revokedHostsIn } from "../restoring/trust.ts";
+import { newestAnnouncedMs } from "../schedule/announced.ts";
+import { holdsWrites } from "./held-writes.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 /**
  * How far each scan reaches back before the previous scan. A full checkpoint's manifest appears in the store long after

@@ -5,11 +5,11 @@
  * object store.
  */
 import { hasAllWritesOf, type LostWrites, type Manifest } from "@patina/checkpoint";
-import { revokedNodesIn } from "../shut-out-watch.js";
-import { growingFinding, lostFinding } from "./findings.js";
-import { holdsWrites } from "./held-writes.js";
-import type { MissingBranches } from "./missing-branches.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { revokedNodesIn } from "../shut-out-watch.ts";
+import { growingFinding, lostFinding } from "./findings.ts";
+import { holdsWrites } from "./held-writes.ts";
+import type { MissingBranches } from "./missing-branches.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 export function lossMessage(
   { database, self }: LostWritesWatchOptions,

@@ -5,10 +5,10 @@
  * members, and makes a restore consider the checkpoint however many newer checkpoints follow.
  */
 import { type LostWrites, noteLostWrites, readLostWrites } from "@patina/checkpoint";
-import { holdsWrites } from "./held-writes.js";
-import { lossMessage, toLossNote } from "./loss-message.js";
-import type { MissingBranches } from "./missing-branches.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { holdsWrites } from "./held-writes.ts";
+import { lossMessage, toLossNote } from "./loss-message.ts";
+import type { MissingBranches } from "./missing-branches.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 /**
  * How often a member reads the notes. It must learn of lost writes within two hours, or it purges the records of

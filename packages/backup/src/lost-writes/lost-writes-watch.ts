@@ -8,12 +8,12 @@
  *
  * Restoring the writes is left to the operator.
  */
-import { SharedRuns } from "../shared-runs.js";
-import { CheckTiming } from "./check-timing.js";
-import { CheckpointScan } from "./checkpoint-scan.js";
-import { LossNotes } from "./loss-notes.js";
-import { MissingBranches } from "./missing-branches.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { SharedRuns } from "../shared-runs.ts";
+import { CheckTiming } from "./check-timing.ts";
+import { CheckpointScan } from "./checkpoint-scan.ts";
+import { LossNotes } from "./loss-notes.ts";
+import { MissingBranches } from "./missing-branches.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 export class LostWritesWatch {
   readonly #options: LostWritesWatchOptions;

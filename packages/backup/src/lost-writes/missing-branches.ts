@@ -8,12 +8,12 @@
  * - `lost`: only a restore can bring the writes back.
  */
 import { tryReadManifest, type Manifest, tipsOf } from "@patina/checkpoint";
-import { readSavedTipIds, saveTipIds } from "./awaited-file.js";
-import type { CheckpointScan } from "./checkpoint-scan.js";
-import { versionVectorOf, holdsWrites } from "./held-writes.js";
-import { isIdleBranch } from "./idle-branch.js";
-import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.js";
-import type { LostWritesWatchOptions } from "./watch-options.js";
+import { readSavedTipIds, saveTipIds } from "./awaited-file.ts";
+import type { CheckpointScan } from "./checkpoint-scan.ts";
+import { versionVectorOf, holdsWrites } from "./held-writes.ts";
+import { isIdleBranch } from "./idle-branch.ts";
+import { classifyMissingWrites, type MissingWritesStatus } from "./missing-writes.ts";
+import type { LostWritesWatchOptions } from "./watch-options.ts";
 
 /** The most branches to track. The branches with the fewest transactions are dropped first. */
 const BRANCHES_MAX = 10;

@@ -9,8 +9,8 @@
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import { withStoreTimeout } from "../restoring/prepare-data-dir.js";
-import { newestAnnouncedMs } from "../schedule/announced.js";
+import { withStoreTimeout } from "../restoring/prepare-data-dir.ts";
+import { newestAnnouncedMs } from "../schedule/announced.ts";
 
 /**
  * If the store is slower than this, the database stays unconfirmed. At worst it then takes a new origin, which is

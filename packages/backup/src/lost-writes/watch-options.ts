@@ -2,7 +2,7 @@
 import type { ReplicaState } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { StoreClock } from "../store-clock.js";
+import type { StoreClock } from "../store-clock.ts";
 
 export interface LostWritesWatchOptions {
   readonly objects: ObjectStore;

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { guardWrites, MemoryObjectStore, openGeneration } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
-import { GenerationWatch } from "./generation-watch.js";
-import type { PendingSwitch } from "./pending-switch.js";
+import { GenerationWatch } from "./generation-watch.ts";
+import type { PendingSwitch } from "./pending-switch.ts";
 
 const RECORD = { generation: 2, parent: 1, reason: "bad data", floor: "0", atMs: 0, by: "test", inTurns: true };
 

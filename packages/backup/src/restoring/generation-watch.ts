@@ -15,9 +15,9 @@ import {
   type OwnershipVerdict,
 } from "@patina/checkpoint";
 import type { Answer, Api } from "@patina/contract";
-import { FirstStoreRead } from "./first-store-read.js";
-import { writeGenerationOverMarker } from "./generation-over-marker.js";
-import { type PendingSwitch, pendingSwitchTo, type SwitchingAgent } from "./pending-switch.js";
+import { FirstStoreRead } from "./first-store-read.ts";
+import { writeGenerationOverMarker } from "./generation-over-marker.ts";
+import { type PendingSwitch, pendingSwitchTo, type SwitchingAgent } from "./pending-switch.ts";
 
 export interface GenerationWatchOptions extends SwitchingAgent {
   /** Why the agent could not read the store at startup, or undefined if it could. */

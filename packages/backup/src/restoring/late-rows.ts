@@ -15,8 +15,8 @@ import {
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import type { SalvagedRow } from "@patina/database";
-import { isMarkedLeftBehind } from "./left-behind-marker.js";
-import type { StartOptions } from "./start-options.js";
+import { isMarkedLeftBehind } from "./left-behind-marker.ts";
+import type { StartOptions } from "./start-options.ts";
 
 /** A healthy agent hears of a commit within one poll of the store, even if the command was killed. This allows four. */
 const HEARD_WITHIN_MS = 120_000;

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { checkpointConfigSchema } from "../config.js";
-import { assertCouldStart } from "./next-start.js";
+import { checkpointConfigSchema } from "../config.ts";
+import { assertCouldStart } from "./next-start.ts";
 
 let dir: string;
 beforeEach(() => {

@@ -9,8 +9,8 @@ import { mkdtemp, readFile, realpath, rmdir } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { openObjectStore } from "@patina/checkpoint";
-import type { RecoveryConfig } from "../config.js";
-import { storeLocationOf } from "../store/store-setting.js";
+import type { RecoveryConfig } from "../config.ts";
+import { storeLocationOf } from "../store/store-setting.ts";
 
 /** Loads the configuration and the files that it names, as a start would. Throws what that start would throw. */
 export type LoadNextConfig = () => Promise<RecoveryConfig>;

@@ -10,7 +10,7 @@ import {
   type ObjectStore,
   readChain,
 } from "@patina/checkpoint";
-import { withStoreTimeout } from "./prepare-data-dir.js";
+import { withStoreTimeout } from "./prepare-data-dir.ts";
 
 export interface PendingSwitch {
   readonly generation: number;

@@ -15,10 +15,10 @@ import {
 } from "@patina/checkpoint";
 import { ReplicatedDatabase, takeDelta, takeImage } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { prepareDataDir } from "./prepare-data-dir.js";
-import { timestampFloorOf } from "./restore-chains.js";
-import { GenerationWatch } from "./generation-watch.js";
-import type { StartOptions } from "./start-options.js";
+import { prepareDataDir } from "./prepare-data-dir.ts";
+import { timestampFloorOf } from "./restore-chains.ts";
+import { GenerationWatch } from "./generation-watch.ts";
+import type { StartOptions } from "./start-options.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOUR = 3_600_000;

@@ -27,9 +27,9 @@ import {
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
-import { takeGenerationOverMarker } from "./generation-over-marker.js";
-import { replaceOldGeneration, restoreEmptyNode } from "./restore-generation.js";
-import type { StartOptions } from "./start-options.js";
+import { takeGenerationOverMarker } from "./generation-over-marker.ts";
+import { replaceOldGeneration, restoreEmptyNode } from "./restore-generation.ts";
+import type { StartOptions } from "./start-options.ts";
 
 const FIRST_GENERATION = 1;
 

@@ -29,12 +29,12 @@ import {
   revokeTokensIn,
 } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { settleLeases } from "../salvage/leases.js";
-import { type OldData, saveRevertedRows } from "./reverted-rows.js";
-import { salvageReadable } from "../salvage/salvage-readable.js";
-import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.js";
-import type { Say, StartOptions } from "./start-options.js";
-import { tipOf, type TrustedChainSearch } from "./trust.js";
+import { settleLeases } from "../salvage/leases.ts";
+import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
+import { salvageReadable } from "../salvage/salvage-readable.ts";
+import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.ts";
+import type { Say, StartOptions } from "./start-options.ts";
+import { tipOf, type TrustedChainSearch } from "./trust.ts";
 
 /**
  * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so

@@ -27,8 +27,8 @@ import {
 } from "@patina/checkpoint";
 import { adoptImage, copyTokens, mergeImages, mergeOrigins } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { removeGently } from "../remove-gently.js";
-import { type RevokedHost, tipOf, TrustedChainSearch } from "./trust.js";
+import { removeGently } from "../remove-gently.ts";
+import { type RevokedHost, tipOf, TrustedChainSearch } from "./trust.ts";
 
 /** The releases whose deltas can have the digest of a table that equal keys have damaged. */
 const DAMAGED_BY_EQUAL_KEYS = /^0\.[0-7]\./;

@@ -30,11 +30,11 @@ import {
 } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
-import { findMissedCommit } from "./late-rows.js";
-import { type OldData, saveRevertedRows } from "./reverted-rows.js";
-import { OWN_FILES, quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.js";
-import type { StartOptions } from "./start-options.js";
-import { tipOf, TrustedChainSearch } from "./trust.js";
+import { findMissedCommit } from "./late-rows.ts";
+import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
+import { OWN_FILES, quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.ts";
+import type { StartOptions } from "./start-options.ts";
+import { tipOf, TrustedChainSearch } from "./trust.ts";
 
 /** Prepares a node that has no data. An operator may have only just opened the current generation. */
 export async function restoreEmptyNode(

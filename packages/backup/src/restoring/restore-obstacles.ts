@@ -6,8 +6,8 @@ import { dirname, resolve } from "node:path";
 import { type AppError, asAppError } from "@patina/base";
 import { assertDiskSpace, checkOwnership, foreignStoreError, listCheckpoints, readManifest } from "@patina/checkpoint";
 import type { Api, Body } from "@patina/contract";
-import type { BackupContext } from "../service-context.js";
-import { withStoreTimeout } from "./prepare-data-dir.js";
+import type { BackupContext } from "../service-context.ts";
+import { withStoreTimeout } from "./prepare-data-dir.ts";
 
 /** A store that needs longer for a few small requests counts as unreadable. The command waits somewhat longer. */
 export const STORE_CHECK_WITHIN_MS = 15_000;

@@ -7,10 +7,10 @@ import type { SalvageOptions } from "@patina/database";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { INDEX_TABLES } from "@patina/router";
 import { removeDurably } from "@patina/system";
-import type { StartOptions } from "./start-options.js";
-import { type Commit, hasWrittenLate, isOwnWriteSince } from "./late-rows.js";
-import { LATE_ROWS_FILE, REVERTED_ROWS_FILE } from "../salvage/pending-files.js";
-import { salvageReadable } from "../salvage/salvage-readable.js";
+import type { StartOptions } from "./start-options.ts";
+import { type Commit, hasWrittenLate, isOwnWriteSince } from "./late-rows.ts";
+import { LATE_ROWS_FILE, REVERTED_ROWS_FILE } from "../salvage/pending-files.ts";
+import { salvageReadable } from "../salvage/salvage-readable.ts";
 
 export interface OldData extends Pick<StartOptions, "nodeDir" | "say"> {
   /** Set if the agent may have acknowledged rows after the restore was committed. */

@@ -1,7 +1,7 @@
 /** The settings and callbacks that a starting agent passes to `prepareDataDir`. */
 import type { Claimant, ObjectStore, OnProgress } from "@patina/checkpoint";
 import type { Wait } from "@patina/data-dir";
-import type { Restored } from "./restore-event.js";
+import type { Restored } from "./restore-event.ts";
 
 /** Writes a line to the agent's log. */
 export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;

@@ -14,9 +14,9 @@ import {
   writeWaitingReason,
 } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
-import { prepareDataDir } from "./prepare-data-dir.js";
-import { isAnyRunning } from "./restore-generation.js";
-import type { StartOptions } from "./start-options.js";
+import { prepareDataDir } from "./prepare-data-dir.ts";
+import { isAnyRunning } from "./restore-generation.ts";
+import type { StartOptions } from "./start-options.ts";
 
 /** The first wait between restore attempts. The wait doubles, because each attempt may download the whole region. */
 const FIRST_RETRY_AFTER_MS = 1000;

@@ -7,7 +7,7 @@
 import type { AgentPort, Requester, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, type ErrorCode, messageOf, type ReplicaState, type RowWrite, type SqlValue } from "@patina/base";
 import { decodeKey, defaultDatabaseLimits, parseSchema, type TableSchema } from "@patina/database";
-import { isSameRow } from "./decide.js";
+import { isSameRow } from "./decide.ts";
 
 type Agent = Pick<AgentPort, "cluster" | "schema" | "write" | "object">;
 

@@ -1,6 +1,6 @@
 /** The edges of the bounds, which tests on real clocks cannot hit. */
 import { expect, test } from "vitest";
-import { ACTIONS, decideRowRewrite } from "./decide.js";
+import { ACTIONS, decideRowRewrite } from "./decide.ts";
 
 test.each([
   [10n, 1, { kind: "write", unlessAfter: 10n }],

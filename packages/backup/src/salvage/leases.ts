@@ -22,7 +22,7 @@ import {
 } from "@patina/database";
 import { newNodeId, writeDurably } from "@patina/system";
 import { z } from "zod";
-import { findPendingFiles } from "./pending-files.js";
+import { findPendingFiles } from "./pending-files.ts";
 
 const UNFIT_ROWS_FILE = "salvage.leased.ndjson";
 const REVERTED_FILE = "reverted-leases.json";

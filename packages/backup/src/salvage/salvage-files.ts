@@ -13,7 +13,7 @@ import { Readable } from "node:stream";
 import type { SalvageFile, SalvagePort } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
-import { type PendingFile, findPendingFiles } from "./pending-files.js";
+import { type PendingFile, findPendingFiles } from "./pending-files.ts";
 
 export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;

@@ -1,6 +1,6 @@
 /** The alarm under a wall clock that jumps. */
 import { afterEach, expect, test, vi } from "vitest";
-import { startAlarm } from "./alarm.js";
+import { startAlarm } from "./alarm.ts";
 
 const HOUR_MS = 3_600_000;
 afterEach(() => void vi.useRealTimers());

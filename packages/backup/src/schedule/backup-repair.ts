@@ -12,11 +12,11 @@
  */
 import { asAppError } from "@patina/base";
 import { isDamage, readProofs } from "@patina/checkpoint";
-import type { AnnouncedCheckpoints } from "./announced.js";
-import { Backoff } from "./backoff.js";
-import type { DrillTracker } from "./drill-tracker.js";
-import { claimRepair } from "./repair-claim.js";
-import type { UpkeepOptions } from "./upkeep-options.js";
+import type { AnnouncedCheckpoints } from "./announced.ts";
+import { Backoff } from "./backoff.ts";
+import type { DrillTracker } from "./drill-tracker.ts";
+import { claimRepair } from "./repair-claim.ts";
+import type { UpkeepOptions } from "./upkeep-options.ts";
 
 /** The backoff for bases and test restores is long, because they transfer the whole database. */
 const WORK_AGAIN_MS = { min: 10_000, max: 3_600_000 } as const;

@@ -4,8 +4,8 @@
  */
 import { asAppError } from "@patina/base";
 import { isOutage, type Proof } from "@patina/checkpoint";
-import { isRequestError } from "../checkpoints.js";
-import type { UpkeepOptions } from "./upkeep-options.js";
+import { isRequestError } from "../checkpoints.ts";
+import type { UpkeepOptions } from "./upkeep-options.ts";
 
 export class DrillTracker {
   readonly #options: Pick<UpkeepOptions, "drill" | "notes">;

@@ -3,8 +3,8 @@ import { AppError } from "@patina/base";
 import { MemoryObjectStore, type ObjectStore, type Proof, type PruneReport } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { describe, expect, test } from "vitest";
-import { baseToDrill, CheckpointMaintenance } from "./maintenance.js";
-import { StoreClock } from "../store-clock.js";
+import { baseToDrill, CheckpointMaintenance } from "./maintenance.ts";
+import { StoreClock } from "../store-clock.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

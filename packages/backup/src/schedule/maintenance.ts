@@ -9,9 +9,9 @@
  */
 import { partsOfId, prune, type PruneReport, type Proof, type RetentionName } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
-import type { StoreClock } from "../store-clock.js";
-import { announcedIn } from "./announced.js";
-import { type Job, type JobClaimsOptions, JobClaims } from "./job-claims.js";
+import type { StoreClock } from "../store-clock.ts";
+import { announcedIn } from "./announced.ts";
+import { type Job, type JobClaimsOptions, JobClaims } from "./job-claims.ts";
 
 export interface MaintenanceOptions extends JobClaimsOptions {
   /** Returns the members' announcements of their newest checkpoints, and of the last passed drill (`verified`). */

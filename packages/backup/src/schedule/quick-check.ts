@@ -6,8 +6,8 @@
  *   waits for a repair.
  */
 import { isOutage, manifestKey, partsOfId, probeKey, readWaitingReason, verifyCheckpoint } from "@patina/checkpoint";
-import type { AnnouncedCheckpoints } from "./announced.js";
-import type { UpkeepOptions } from "./upkeep-options.js";
+import type { AnnouncedCheckpoints } from "./announced.ts";
+import type { UpkeepOptions } from "./upkeep-options.ts";
 
 /**
  * The check reads objects up to this size, which includes most deltas. That costs no more than asking for their size.

@@ -3,8 +3,8 @@
  * member tries to create the same record, called a claim, in the object store. The winner takes the new base.
  */
 import { claimPeriod, partsOfId } from "@patina/checkpoint";
-import type { AnnouncedCheckpoints } from "./announced.js";
-import type { UpkeepOptions } from "./upkeep-options.js";
+import type { AnnouncedCheckpoints } from "./announced.ts";
+import type { UpkeepOptions } from "./upkeep-options.ts";
 
 /** How long a claim normally lasts. If the winner has taken no base by then, another member can claim the repair. */
 const CLAIM_TTL_MS = 10 * 60_000;

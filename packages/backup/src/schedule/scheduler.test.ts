@@ -1,6 +1,6 @@
 /** The two queues of checkpoint work. */
 import { expect, test, vi } from "vitest";
-import { CheckpointScheduler, type SchedulerOptions } from "./scheduler.js";
+import { CheckpointScheduler, type SchedulerOptions } from "./scheduler.ts";
 
 /** Never ticks on its own during a test. */
 const YEARLY = "0 0 0 1 1 *";

@@ -4,7 +4,7 @@
  * checkpoints, test restores and pruning), so that it never delays a delta.
  */
 import pLimit, { type LimitFunction } from "p-limit";
-import { startAlarm } from "./alarm.js";
+import { startAlarm } from "./alarm.ts";
 
 export interface SchedulerOptions {
   /** Whether this agent's replica has caught up and is complete. While it is not, the other members do the work. */

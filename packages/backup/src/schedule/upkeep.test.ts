@@ -12,7 +12,7 @@ import {
   readManifest,
 } from "@patina/checkpoint";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { CLUSTER, LoneRegion, type Member, MINUTE } from "../testing/lone-region.js";
+import { CLUSTER, LoneRegion, type Member, MINUTE } from "../testing/lone-region.ts";
 
 const HOUR = 60 * MINUTE;
 let region: LoneRegion;

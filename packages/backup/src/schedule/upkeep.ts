@@ -9,14 +9,14 @@
  */
 import { asAppError } from "@patina/base";
 import { isOutage, backUpAndRecreateRecords, type Proof } from "@patina/checkpoint";
-import type { StoreClock } from "../store-clock.js";
-import { type AnnouncedCheckpoints, announcedIn } from "./announced.js";
-import { Backoff } from "./backoff.js";
-import { BackupRepair } from "./backup-repair.js";
-import { CheckTurns } from "./check-turns.js";
-import { DrillTracker } from "./drill-tracker.js";
-import { findDamage } from "./quick-check.js";
-import type { UpkeepOptions } from "./upkeep-options.js";
+import type { StoreClock } from "../store-clock.ts";
+import { type AnnouncedCheckpoints, announcedIn } from "./announced.ts";
+import { Backoff } from "./backoff.ts";
+import { BackupRepair } from "./backup-repair.ts";
+import { CheckTurns } from "./check-turns.ts";
+import { DrillTracker } from "./drill-tracker.ts";
+import { findDamage } from "./quick-check.ts";
+import type { UpkeepOptions } from "./upkeep-options.ts";
 
 /** While there is a problem, the pause between checks doubles from `min` to `max`. */
 const CHECK_AGAIN_MS = { min: 5000, max: 60_000 } as const;

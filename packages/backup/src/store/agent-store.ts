@@ -24,18 +24,18 @@ import {
   unfinishedMoveError,
 } from "@patina/checkpoint";
 import type { Logger } from "@patina/telemetry";
-import { writeProbe } from "../checkpoints.js";
-import { CreateOnlyWatch } from "./create-only-watch.js";
-import { openStore, S3_LIMITS } from "./open-store.js";
+import { writeProbe } from "../checkpoints.ts";
+import { CreateOnlyWatch } from "./create-only-watch.ts";
+import { openStore, S3_LIMITS } from "./open-store.ts";
 import {
   deleteMoveNoteIfObsolete,
   writeMoveNote,
   type StoreConfig,
   type StoreLocation,
   storeLocationOf,
-} from "./store-setting.js";
-import { StoreWatch } from "./store-watch.js";
-import { SwitchingStore } from "./switching-store.js";
+} from "./store-setting.ts";
+import { StoreWatch } from "./store-watch.ts";
+import { SwitchingStore } from "./switching-store.ts";
 
 type Config = StoreConfig & { readonly cluster: { readonly name: string } };
 type Step = Parameters<CheckpointStorePort["stepMove"]>[0];

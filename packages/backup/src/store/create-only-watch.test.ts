@@ -1,8 +1,8 @@
 /** Members take turns to test a store that stops respecting If-None-Match, and report it. */
 import { type Habits, ImitatedProvider } from "@patina/checkpoint/testing";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { CREATE_ONLY_TEST_EVERY_MS, CreateOnlyWatch } from "./create-only-watch.js";
-import { openStore } from "./open-store.js";
+import { CREATE_ONLY_TEST_EVERY_MS, CreateOnlyWatch } from "./create-only-watch.ts";
+import { openStore } from "./open-store.ts";
 
 const NODES = ["a", "b", "c"];
 const IGNORING: Habits = { conditions: "ignored", versioning: "Enabled" };

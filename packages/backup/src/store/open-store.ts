@@ -11,7 +11,7 @@ import {
   openObjectStore,
 } from "@patina/checkpoint";
 import { newBytes, systemNow } from "@patina/system";
-import type { StoreLocation } from "./store-setting.js";
+import type { StoreLocation } from "./store-setting.ts";
 
 /** How long requests wait for a store that is down. */
 export const S3_LIMITS = {

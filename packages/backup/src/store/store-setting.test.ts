@@ -3,8 +3,8 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { checkpointConfigSchema } from "../config.js";
-import { deleteMoveNoteIfObsolete, writeMoveNote, type StoreConfig, storeLocationOf } from "./store-setting.js";
+import { checkpointConfigSchema } from "../config.ts";
+import { deleteMoveNoteIfObsolete, writeMoveNote, type StoreConfig, storeLocationOf } from "./store-setting.ts";
 
 test("the note of a move takes a URL with other parameters for the same store", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-store-setting-"));

@@ -23,7 +23,7 @@ import {
 import { isSameStore } from "@patina/operator";
 import { removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
-import type { CheckpointConfig } from "../config.js";
+import type { CheckpointConfig } from "../config.ts";
 
 /** The most old stores that a note lists. A store that drops off the list is still marked as moved, and unusable. */
 const REPLACED_MAX = 16;

@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 import { createLogger } from "@patina/telemetry";
 import { expect, test } from "vitest";
-import { StoreWatch } from "./store-watch.js";
+import { StoreWatch } from "./store-watch.ts";
 
 test("a slow success does not hide a later failure", async () => {
   const requests: { resolve: (result: undefined) => void; reject: (error: Error) => void }[] = [];

@@ -1,7 +1,7 @@
 /** The checkpoints of a region that loses its disks while its backup consists of only the first base. */
 import { listCheckpoints } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
-import { CLUSTER, LoneRegion } from "../testing/lone-region.js";
+import { CLUSTER, LoneRegion } from "../testing/lone-region.ts";
 
 test("an idle region that recovers from its first base announces one delta at the next tick", async () => {
   const region = new LoneRegion();

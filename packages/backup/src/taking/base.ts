@@ -8,9 +8,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { type ObjectStore, packInCallingThread, takeCheckpoint } from "@patina/checkpoint";
 import { type ImageFacts, scrubImage, takeImage } from "@patina/database";
-import type { StoreLocation } from "../store/store-setting.js";
-import { factsOfCheckpoint, type Taker } from "./facts.js";
-import { Pace } from "./pace.js";
+import type { StoreLocation } from "../store/store-setting.ts";
+import { factsOfCheckpoint, type Taker } from "./facts.ts";
+import { Pace } from "./pace.ts";
 
 /** Includes the store's location, since each process opens the object store itself. */
 export interface BaseRequest extends StoreLocation {

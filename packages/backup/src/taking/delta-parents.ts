@@ -17,7 +17,7 @@ import {
   partsOfId,
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
-import type { CheckpointWriterOptions } from "./writer-options.js";
+import type { CheckpointWriterOptions } from "./writer-options.ts";
 
 /**
  * If no checkpoint has been announced, the store is searched this far back for a parent. After a longer gap, a base is

@@ -4,7 +4,7 @@
  */
 import type { Delta } from "@patina/database";
 import { RpcWorker } from "@patina/system";
-import type { DeltaRequest } from "./protocol.js";
+import type { DeltaRequest } from "./protocol.ts";
 
 export class DeltaThread {
   readonly #thread: RpcWorker<DeltaRequest>;

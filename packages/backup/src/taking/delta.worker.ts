@@ -6,7 +6,7 @@ import { workerData } from "node:worker_threads";
 import { parseHoldings } from "@patina/base";
 import { countRowsSinceCheckpoint, takeDelta } from "@patina/database";
 import { serveRequests, lowerThreadPriority } from "@patina/system";
-import type { DeltaRequest } from "./protocol.js";
+import type { DeltaRequest } from "./protocol.ts";
 
 const { path } = workerData as { path: string };
 

@@ -4,7 +4,7 @@ import { statfsSync } from "node:fs";
 import { join } from "node:path";
 import { skipBecause } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { LoneRegion } from "../testing/lone-region.js";
+import { LoneRegion } from "../testing/lone-region.ts";
 
 const MIB = 1 << 20;
 /** What every copy leaves free for the database and its log. */

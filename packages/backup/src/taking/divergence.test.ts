@@ -1,7 +1,7 @@
 /** When checkpoints are taken while copies differ, and afterwards. */
 import type { AgentEvent } from "@patina/replication";
 import { beforeEach, expect, test } from "vitest";
-import { Divergence } from "./divergence.js";
+import { Divergence } from "./divergence.ts";
 
 let nowMs: number;
 let divergence: Divergence;

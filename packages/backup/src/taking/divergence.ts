@@ -7,8 +7,8 @@
 import type { AgentEvent } from "@patina/replication";
 import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { isFutureDated } from "@patina/checkpoint";
-import type { RunningAgent } from "../running-agent.js";
-import type { StoreClock } from "../store-clock.js";
+import type { RunningAgent } from "../running-agent.ts";
+import type { StoreClock } from "../store-clock.ts";
 
 export class Divergence {
   readonly #nowMs: () => number;

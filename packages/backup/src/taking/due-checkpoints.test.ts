@@ -2,8 +2,8 @@
 import { type Level, type Manifest, MemoryObjectStore } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { expect, test } from "vitest";
-import { DueCheckpoints, type DueCheckpointsOptions } from "./due-checkpoints.js";
-import { StoreClock } from "../store-clock.js";
+import { DueCheckpoints, type DueCheckpointsOptions } from "./due-checkpoints.ts";
+import { StoreClock } from "../store-clock.ts";
 
 const MEMBERS = ["a", "b", "c"];
 const START = Date.UTC(2026, 10, 24, 3);

@@ -18,8 +18,8 @@ import {
   type ScheduleConfig,
   countMembersAhead,
 } from "@patina/checkpoint";
-import { type DueLevelsOptions, DueLevels } from "./due-levels.js";
-import type { CheckpointWriter } from "./taking.js";
+import { type DueLevelsOptions, DueLevels } from "./due-levels.ts";
+import type { CheckpointWriter } from "./taking.ts";
 
 export interface DueCheckpointsOptions extends DueLevelsOptions {
   readonly objects: ObjectStore;

@@ -9,7 +9,7 @@
  */
 import { type Due, checkpointDueAt, type Level, LEVELS, partsOfId, type ScheduleConfig } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { StoreClock } from "../store-clock.js";
+import type { StoreClock } from "../store-clock.ts";
 
 export interface DueLevelsOptions {
   readonly database: Pick<ReplicatedDatabase, "cluster"> & {

@@ -16,12 +16,12 @@ import {
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { type ImageFacts, leastImageBytes } from "@patina/database";
-import { removeGently } from "../remove-gently.js";
-import { SharedRuns } from "../shared-runs.js";
-import { DeltaParents } from "./delta-parents.js";
-import { factsOfCheckpoint, type Taker } from "./facts.js";
-import { SkippedBase } from "./skipped-base.js";
-import type { CheckpointWriterOptions } from "./writer-options.js";
+import { removeGently } from "../remove-gently.ts";
+import { SharedRuns } from "../shared-runs.ts";
+import { DeltaParents } from "./delta-parents.ts";
+import { factsOfCheckpoint, type Taker } from "./facts.ts";
+import { SkippedBase } from "./skipped-base.ts";
+import type { CheckpointWriterOptions } from "./writer-options.ts";
 
 const IMAGE_FILE = "checkpoint-image.db";
 const DELTA_FILE = "checkpoint-delta";

@@ -4,9 +4,9 @@
  */
 import type { ObjectStore } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
-import type { BaseRequest } from "./base.js";
-import type { DeltaThread } from "./delta-thread.js";
-import type { Divergence } from "./divergence.js";
+import type { BaseRequest } from "./base.ts";
+import type { DeltaThread } from "./delta-thread.ts";
+import type { Divergence } from "./divergence.ts";
 
 export interface CheckpointWriterOptions {
   readonly objects: ObjectStore;

@@ -24,21 +24,21 @@ import {
 } from "@patina/checkpoint";
 import { type CheckpointNote, queryImage, ReplicatedDatabase } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
-import { drill } from "../drill/drill.js";
-import { prepareDataDir } from "../restoring/prepare-data-dir.js";
-import type { StartOptions } from "../restoring/start-options.js";
-import { LostWritesWatch } from "../lost-writes/lost-writes-watch.js";
-import { checkForOldDisk } from "../lost-writes/old-disk-check.js";
-import { CheckpointMaintenance } from "../schedule/maintenance.js";
-import { Upkeep } from "../schedule/upkeep.js";
-import type { UpkeepOptions } from "../schedule/upkeep-options.js";
-import { StoreClock } from "../store-clock.js";
-import { takeBase } from "../taking/base.js";
-import type * as Built from "../taking/delta-thread.js";
-import { Divergence } from "../taking/divergence.js";
-import { DueCheckpoints } from "../taking/due-checkpoints.js";
-import { CheckpointWriter } from "../taking/taking.js";
-import type { CheckpointWriterOptions } from "../taking/writer-options.js";
+import { drill } from "../drill/drill.ts";
+import { prepareDataDir } from "../restoring/prepare-data-dir.ts";
+import type { StartOptions } from "../restoring/start-options.ts";
+import { LostWritesWatch } from "../lost-writes/lost-writes-watch.ts";
+import { checkForOldDisk } from "../lost-writes/old-disk-check.ts";
+import { CheckpointMaintenance } from "../schedule/maintenance.ts";
+import { Upkeep } from "../schedule/upkeep.ts";
+import type { UpkeepOptions } from "../schedule/upkeep-options.ts";
+import { StoreClock } from "../store-clock.ts";
+import { takeBase } from "../taking/base.ts";
+import type * as Built from "../taking/delta-thread.ts";
+import { Divergence } from "../taking/divergence.ts";
+import { DueCheckpoints } from "../taking/due-checkpoints.ts";
+import { CheckpointWriter } from "../taking/taking.ts";
+import type { CheckpointWriterOptions } from "../taking/writer-options.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const { DeltaThread } = (await import(

@@ -6,10 +6,10 @@ import { json } from "node:stream/consumers";
 import { asAppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { createLogger } from "@patina/telemetry";
-import { checkpointConfigSchema } from "../config.js";
-import { AgentStore } from "../store/agent-store.js";
-import type { StoreLocation } from "../store/store-setting.js";
-import { CLUSTER } from "./lone-region.js";
+import { checkpointConfigSchema } from "../config.ts";
+import { AgentStore } from "../store/agent-store.ts";
+import type { StoreLocation } from "../store/store-setting.ts";
+import { CLUSTER } from "./lone-region.ts";
 
 type Step = Parameters<AgentStore["stepMove"]>[0];
 /** Decides when a step is performed. If it throws, the command's request fails. */

@@ -1,7 +1,7 @@
 /** When a blocked agent doubts that its restore still exists. Each peer is given as the results of its polls. */
 import { expect, test } from "vitest";
-import { havePeersLostRestore } from "./departure.js";
-import { type PeerProgress, sighted, type Sighting } from "./line.js";
+import { havePeersLostRestore } from "./departure.ts";
+import { type PeerProgress, sighted, type Sighting } from "./line.ts";
 
 const LOST: PeerProgress[] = ["settled", "exited", "unconfirmed"];
 

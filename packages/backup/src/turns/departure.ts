@@ -1,5 +1,5 @@
 /** Decides what an agent does between reading a restore in the store and exiting for it. */
-import { isOverdue, type Place, type Sightings, stands, TURN_LIMITS } from "./line.js";
+import { isOverdue, type Place, type Sightings, stands, TURN_LIMITS } from "./line.ts";
 
 /** An unbroken series of failed attempts to prepare the next start, or to read the store. */
 export interface Obstacle {

@@ -1,7 +1,7 @@
 /** When an agent without its store believes that its peers have left it behind. */
 import { expect, test } from "vitest";
-import { judgeHearsay } from "./hearsay.js";
-import { type PeerProgress, sighted, TURN_LIMITS } from "./line.js";
+import { judgeHearsay } from "./hearsay.ts";
+import { type PeerProgress, sighted, TURN_LIMITS } from "./line.ts";
 
 type Peers = Record<string, PeerProgress | undefined>;
 

@@ -2,7 +2,7 @@
  * Decides whether an agent that cannot read a restore in its store believes its peers that there was one. The verdict
  * only takes the agent out of service. Its data is replaced only when the store says so.
  */
-import { type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
+import { type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.ts";
 
 export interface HearsayFacts {
   readonly nowMs: number;

@@ -1,7 +1,7 @@
 /** When a switched agent accepts writes. The explorer in ops/sim plays whole rollbacks, but only with this release. */
 import { expect, test } from "vitest";
-import { type PeerProgress, placeOf, sighted, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
-import { advanceSettling, beginSettling, canCombine, type SettlingFacts } from "./settling.js";
+import { type PeerProgress, placeOf, sighted, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.ts";
+import { advanceSettling, beginSettling, canCombine, type SettlingFacts } from "./settling.ts";
 
 const seen = (progress: PeerProgress): Sighting => sighted(undefined, progress, 0);
 

@@ -1,5 +1,5 @@
 /** Decides what an agent waits for after it has started with the restored data, and when it accepts writes again. */
-import { isOverdue, type Place, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.js";
+import { isOverdue, type Place, type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.ts";
 
 /** What a switched agent can be waiting for, and for how long. Each entry applies once the earlier ones do not. */
 const PATIENCE_MS = {

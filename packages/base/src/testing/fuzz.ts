@@ -3,8 +3,8 @@
  * fails.
  */
 import * as fc from "fast-check";
-import { AppError } from "../app-error.js";
-import { newSeeds } from "./sized.js";
+import { AppError } from "../app-error.ts";
+import { newSeeds } from "./sized.ts";
 
 export interface Parser {
   readonly name: string;

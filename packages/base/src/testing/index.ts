@@ -2,8 +2,8 @@
  * For the tests of all packages: malformed input for decoders, sizes of searches, a trace, and skipping tests that
  * cannot run on this host.
  */
-export { fuzz, FUZZ_TEST, type Parser, searchOf } from "./fuzz.js";
-export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.js";
+export { fuzz, FUZZ_TEST, type Parser, searchOf } from "./fuzz.ts";
+export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.ts";
 export {
   isInstalled,
   missingPrograms,
@@ -14,6 +14,6 @@ export {
   skipBecause,
   skipEvenInCi,
   type SkipOptions,
-} from "./needs.js";
-export { newSeeds, sized, thisPartOf } from "./sized.js";
-export { generateTrace } from "./trace.js";
+} from "./needs.ts";
+export { newSeeds, sized, thisPartOf } from "./sized.ts";
+export { generateTrace } from "./trace.ts";

@@ -1,5 +1,5 @@
 /** Malformed input for decoders: random bytes, and valid bytes damaged like by networks, disks and attackers. */
-import type { Rng } from "../rng.js";
+import type { Rng } from "../rng.ts";
 
 type Mutation = (bytes: readonly number[], at: number, rng: Rng) => number[];
 

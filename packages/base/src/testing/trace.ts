@@ -3,7 +3,7 @@
  * Cluster Trace Program, cluster-trace-gpu-v2025): a few large apps and a long tail, lives from minutes to weeks, and
  * apps that begin or end.
  */
-import { Rng } from "../rng.js";
+import { Rng } from "../rng.ts";
 
 export interface TracedInstance {
   readonly id: string;

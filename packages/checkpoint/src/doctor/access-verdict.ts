@@ -3,10 +3,10 @@
  * responses prove. A verdict is good only if the server has clearly denied every request. Everything else is advice,
  * because an operator may have chosen to use one key for several stores.
  */
-import { partitionOf } from "../s3/access-policy.js";
-import type { S3Credentials } from "../s3/s3-client.js";
-import { parseS3Url } from "../s3/s3-url.js";
-import { advice, good, type Probe } from "./examination.js";
+import { partitionOf } from "../s3/access-policy.ts";
+import type { S3Credentials } from "../s3/s3-client.ts";
+import { parseS3Url } from "../s3/s3-url.ts";
+import { advice, good, type Probe } from "./examination.ts";
 
 /** The most stores that one store is compared with. Each costs up to five requests. */
 export const OTHER_STORES_MAX = 32;

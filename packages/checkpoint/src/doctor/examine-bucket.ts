@@ -4,12 +4,12 @@
  * checkpoints are protected against accidental deletion and whether leftovers are cleaned up.
  */
 import type { DefaultRetention, LifecycleRule, ObjectLockConfiguration } from "@aws-sdk/client-s3";
-import { ignoredProxyWarning } from "../s3/ignored-proxy.js";
-import { nameOf } from "../s3/s3-error.js";
-import type { S3ObjectStore } from "../s3/s3-object-store.js";
-import { s3Sdk } from "../s3/sdk.js";
-import { advice, bad, good, type Probe } from "./examination.js";
-import { judgeExpiry, judgeOldVersions } from "./expiry-rules.js";
+import { ignoredProxyWarning } from "../s3/ignored-proxy.ts";
+import { nameOf } from "../s3/s3-error.ts";
+import type { S3ObjectStore } from "../s3/s3-object-store.ts";
+import { s3Sdk } from "../s3/sdk.ts";
+import { advice, bad, good, type Probe } from "./examination.ts";
+import { judgeExpiry, judgeOldVersions } from "./expiry-rules.ts";
 
 const WRONG_MD5 = Buffer.alloc(16).toString("base64");
 

@@ -9,12 +9,12 @@
  * - `unusable`: a test has failed.
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { S3ObjectStore } from "../s3/s3-object-store.js";
-import { isLocked } from "../store-failure.js";
-import { examineBucket } from "./examine-bucket.js";
-import { advice, bad, type Examination, good, type StoreUsability, type Probe, probe } from "./examination.js";
-import { probeSharing } from "./sharing.js";
+import type { ObjectStore } from "../object-store.ts";
+import { S3ObjectStore } from "../s3/s3-object-store.ts";
+import { isLocked } from "../store-failure.ts";
+import { examineBucket } from "./examine-bucket.ts";
+import { advice, bad, type Examination, good, type StoreUsability, type Probe, probe } from "./examination.ts";
+import { probeSharing } from "./sharing.ts";
 
 /**
  * The largest acceptable clock difference. A larger one distorts the ages of objects that await deletion, and of those

@@ -4,7 +4,7 @@
  * versions, or it grows without limit.
  */
 import type { LifecycleRule } from "@aws-sdk/client-s3";
-import { advice, bad, good, type Probe } from "./examination.js";
+import { advice, bad, good, type Probe } from "./examination.ts";
 
 /**
  * The shortest safe expiry. In a running region, every object that the newest checkpoint needs is younger than this.

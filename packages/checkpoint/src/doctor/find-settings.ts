@@ -4,10 +4,10 @@
  * suggest a URL that works.
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { withSettings } from "../s3/s3-url.js";
-import type { Examination } from "./examination.js";
-import { type ExamineStore, examineStore } from "./examine-store.js";
+import type { ObjectStore } from "../object-store.ts";
+import { withSettings } from "../s3/s3-url.ts";
+import type { Examination } from "./examination.ts";
+import { type ExamineStore, examineStore } from "./examine-store.ts";
 
 /** The URL settings to try, safest first. None of them changes the server or the bucket. */
 const SETTINGS: readonly Readonly<Record<string, string>>[] = [

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { type FleetStore, OTHER_STORES_MAX, planComparisons } from "./access-verdict.js";
-import { probeAccess } from "./probe-access.js";
+import { type FleetStore, OTHER_STORES_MAX, planComparisons } from "./access-verdict.ts";
+import { probeAccess } from "./probe-access.ts";
 
 type Reply = readonly [status: number, body: string] | "silence";
 /** Gets a request such as `fra LIST iad`, in which the key of fra lists the store of iad. Undefined allows it. */

@@ -8,15 +8,15 @@
  * even to a key that may read.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { S3Bucket } from "../s3/bucket.js";
-import { createS3Client, type S3Credentials } from "../s3/s3-client.js";
-import { nameOf, s3Error, statusOf } from "../s3/s3-error.js";
-import { DEFAULT_S3_LIMITS } from "../s3/s3-limits.js";
-import { parseS3Url, type S3Location } from "../s3/s3-url.js";
-import { s3Sdk } from "../s3/sdk.js";
-import { type Access, type FleetStore, judgeAccess, planComparisons, type Reach, unknown } from "./access-verdict.js";
-import type { Probe } from "./examination.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { S3Bucket } from "../s3/bucket.ts";
+import { createS3Client, type S3Credentials } from "../s3/s3-client.ts";
+import { nameOf, s3Error, statusOf } from "../s3/s3-error.ts";
+import { DEFAULT_S3_LIMITS } from "../s3/s3-limits.ts";
+import { parseS3Url, type S3Location } from "../s3/s3-url.ts";
+import { s3Sdk } from "../s3/sdk.ts";
+import { type Access, type FleetStore, judgeAccess, planComparisons, type Reach, unknown } from "./access-verdict.ts";
+import type { Probe } from "./examination.ts";
 
 export const ACCESS_REQUEST_MS = 10_000;
 const STORES_AT_ONCE = 8;

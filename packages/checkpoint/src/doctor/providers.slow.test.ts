@@ -1,10 +1,10 @@
 /** Stores that behave as Google's, R2 and B2 are documented to, or as self-hosted servers do, and the settings of buckets. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import type { ObjectStore } from "../object-store.js";
-import { openObjectStore } from "../open-object-store.js";
-import { type Habits, ImitatedProvider } from "../testing/s3/imitated-provider.js";
-import { examineStore } from "./examine-store.js";
-import { findSettings } from "./find-settings.js";
+import type { ObjectStore } from "../object-store.ts";
+import { openObjectStore } from "../open-object-store.ts";
+import { type Habits, ImitatedProvider } from "../testing/s3/imitated-provider.ts";
+import { examineStore } from "./examine-store.ts";
+import { findSettings } from "./find-settings.ts";
 
 const options = { wallMs: Date.now, nonce: "0123" };
 const open = (url: string): ObjectStore => openObjectStore(url, { s3Limits: { outageMs: 0 } });

@@ -1,9 +1,9 @@
 /** Finds the clusters that share a store, and tells `patina checkpoint doctor` what their hosts can do to each other. */
 import { messageOf } from "@patina/base";
-import { clusterOfKey } from "../manifest/keys.js";
-import { hasLeft } from "../moving/move-records.js";
-import type { ObjectStore } from "../object-store.js";
-import { advice, good, type Probe } from "./examination.js";
+import { clusterOfKey } from "../manifest/keys.ts";
+import { hasLeft } from "../moving/move-records.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { advice, good, type Probe } from "./examination.ts";
 
 /** Finding a cluster takes one listing. */
 const LISTINGS_MAX = 200;

@@ -6,7 +6,7 @@
 import { stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { pathToFileURL } from "node:url";
-import { isSharedWithGroup, type Ownership } from "./access.js";
+import { isSharedWithGroup, type Ownership } from "./access.ts";
 
 const GUIDE = "ops/guide/operate/backups.md#using-a-shared-directory";
 /** The group that the guide suggests for a store that is not shared yet. */

@@ -3,7 +3,7 @@
  * there is a known remedy, a hint for the operator. `FileObjectStore` passes every failure through this file.
  */
 import { AppError, type ErrorCode, messageOf } from "@patina/base";
-import { deniedHint } from "./denied-hint.js";
+import { deniedHint } from "./denied-hint.ts";
 
 const HINTS: Readonly<Record<string, string>> = {
   ELOOP: "Replace the symbolic link with the directory that it leads to.",

@@ -20,12 +20,12 @@ import {
   type ObjectFacts,
   type ObjectStore,
   type StoredObject,
-} from "../object-store.js";
-import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import type { Access } from "./access.js";
-import { fileStoreError } from "./file-errors.js";
-import { accessOf, type Folder, applyAccess, followLateSharing, inFolder } from "./folder.js";
-import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.js";
+} from "../object-store.ts";
+import { isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.ts";
+import type { Access } from "./access.ts";
+import { fileStoreError } from "./file-errors.ts";
+import { accessOf, type Folder, applyAccess, followLateSharing, inFolder } from "./folder.ts";
+import { tryReadingAndWritingIn, tryWritingIn } from "./permission-trial.ts";
 
 export const TMP = ".tmp";
 

@@ -10,10 +10,10 @@
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, mkdir, open, rmdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import { type Access, accessIn, followsDefaultAcl, isSharedWithGroup, modesOf } from "./access.js";
-import { mkdirInChild } from "./mkdir-in-child.js";
-import { OPEN_FOLDER, openAsRoot } from "./open-as-root.js";
+import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.ts";
+import { type Access, accessIn, followsDefaultAcl, isSharedWithGroup, modesOf } from "./access.ts";
+import { mkdirInChild } from "./mkdir-in-child.ts";
+import { OPEN_FOLDER, openAsRoot } from "./open-as-root.ts";
 
 /** Linux shows each open descriptor here. Unlike a folder's real path, such a path cannot be redirected by a link. */
 export const DESCRIPTORS = "/proc/self/fd";

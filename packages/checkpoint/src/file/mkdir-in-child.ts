@@ -9,7 +9,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { type Access, modesOf } from "./access.js";
+import { type Access, modesOf } from "./access.ts";
 
 /** The path under which the child finds the fourth entry of its `stdio`. */
 const INHERITED_FOLDER = "/proc/self/fd/3";

@@ -4,8 +4,8 @@
  */
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, lstat, open } from "node:fs/promises";
-import { isErrno } from "../restoring/durable-file.js";
-import { isWritableOnlyByRoot } from "./access.js";
+import { isErrno } from "../restoring/durable-file.ts";
+import { isWritableOnlyByRoot } from "./access.ts";
 
 export const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
 

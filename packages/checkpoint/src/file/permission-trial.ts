@@ -5,7 +5,7 @@
  */
 import { open, readdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { exists, unlessAbsent } from "../restoring/durable-file.js";
+import { exists, unlessAbsent } from "../restoring/durable-file.ts";
 
 /** A trial samples this many entries from each end of a sorted folder, which are the oldest and the newest. */
 const TRIED_PER_END = 16;

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { skipBecause } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { readChain } from "../manifest/read-chain.js";
-import { restoreDataDir } from "../restoring/restore.js";
-import { takeCheckpoint } from "../taking/take.js";
-import { sampleFacts, writeSampleImage } from "../testing/sample.js";
-import { FileObjectStore } from "./file-object-store.js";
+import { readChain } from "../manifest/read-chain.ts";
+import { restoreDataDir } from "../restoring/restore.ts";
+import { takeCheckpoint } from "../taking/take.ts";
+import { sampleFacts, writeSampleImage } from "../testing/sample.ts";
+import { FileObjectStore } from "./file-object-store.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-read-only-"));
 const at = mkdtempSync(join(dir, "store-"));

@@ -10,10 +10,10 @@ import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { isErrno } from "../restoring/durable-file.js";
-import { MODES } from "./access.js";
-import { LOST_AND_FOUND, TMP } from "./file-object-store.js";
-import { DESCRIPTORS, UNCHANGED_ID, withFolderName } from "./folder.js";
+import { isErrno } from "../restoring/durable-file.ts";
+import { MODES } from "./access.ts";
+import { LOST_AND_FOUND, TMP } from "./file-object-store.ts";
+import { DESCRIPTORS, UNCHANGED_ID, withFolderName } from "./folder.ts";
 
 /** Everything that Patina creates at the top of a store. */
 const TOP_FOLDERS = [TMP, "doctor", "moves", "sealing", "v1"];

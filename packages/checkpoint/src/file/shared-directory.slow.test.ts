@@ -18,7 +18,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { needs, needsOtherUsers } from "@patina/base/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { shareDirectory } from "./share-directory.js";
+import { shareDirectory } from "./share-directory.ts";
 
 interface User {
   readonly uid: number;

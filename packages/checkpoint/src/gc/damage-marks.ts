@@ -6,10 +6,10 @@
  * Agents of 0.2.0 and earlier also need the markers. They reuse any existing chunk that has the right size, so without
  * a marker, one damaged chunk would become part of every full checkpoint that they take.
  */
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import type { Finding } from "../manifest/damage.js";
-import { damagedKey, damagedPrefix, objectOfDamagedKey } from "../manifest/keys.js";
-import type { ObjectStore } from "../object-store.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import type { Finding } from "../manifest/damage.ts";
+import { damagedKey, damagedPrefix, objectOfDamagedKey } from "../manifest/keys.ts";
+import type { ObjectStore } from "../object-store.ts";
 
 /**
  * Writes a marker for each damaged chunk, which stays until the chunk is deleted. A missing chunk needs no marker,

@@ -5,11 +5,11 @@
 import { AppError } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { describe, expect, test, vi } from "vitest";
-import { openGeneration } from "../manifest/generation.js";
-import { chunkKey, manifestKey, pinPrefix, proofPrefix, trashPrefix } from "../manifest/keys.js";
-import { GRACE_MS, PIN_FOR_MS, SWEEP_UNTIL_MS, UPLOAD_MS_MAX } from "./gc-timing.js";
-import { whilePinned } from "./pin.js";
-import { DAY, expectCleanAfter, expectIntact, HOUR, START, World } from "../testing/gc-world.js";
+import { openGeneration } from "../manifest/generation.ts";
+import { chunkKey, manifestKey, pinPrefix, proofPrefix, trashPrefix } from "../manifest/keys.ts";
+import { GRACE_MS, PIN_FOR_MS, SWEEP_UNTIL_MS, UPLOAD_MS_MAX } from "./gc-timing.ts";
+import { whilePinned } from "./pin.ts";
+import { DAY, expectCleanAfter, expectIntact, HOUR, START, World } from "../testing/gc-world.ts";
 
 /** Requests from one disturbance to the next. */
 const STRIDE = sized(5, 1);

@@ -4,18 +4,18 @@
  * which must be kept whatever their age. `prune.ts` reads this inventory once, and bases the whole run on it.
  */
 import type { AppError } from "@patina/base";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import type { CatalogEntry } from "../manifest/branches.js";
-import { manifestKey } from "../manifest/keys.js";
-import { listCheckpoints } from "../manifest/list-checkpoints.js";
-import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { listProofs, type Proof, readProofs } from "../proof/proof.js";
-import type { RetentionFacts, StoredCheckpoint } from "../retention/retention.js";
-import { isDamage } from "../store-failure.js";
-import { readPins } from "./pin.js";
-import { pinnedByHistory } from "./pinned-checkpoints.js";
-import { readTrashLists, type TrashList } from "./trash-list.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import type { CatalogEntry } from "../manifest/branches.ts";
+import { manifestKey } from "../manifest/keys.ts";
+import { listCheckpoints } from "../manifest/list-checkpoints.ts";
+import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { listProofs, type Proof, readProofs } from "../proof/proof.ts";
+import type { RetentionFacts, StoredCheckpoint } from "../retention/retention.ts";
+import { isDamage } from "../store-failure.ts";
+import { readPins } from "./pin.ts";
+import { pinnedByHistory } from "./pinned-checkpoints.ts";
+import { readTrashLists, type TrashList } from "./trash-list.ts";
 
 export interface Inventory extends RetentionFacts {
   /** The keys of each checkpoint's chunks, by the checkpoint's id. */

@@ -3,12 +3,12 @@
  * longer keeps, and the chunks that no kept checkpoint needs. Nothing is deleted until `sweep.ts` processes that list,
  * at least a day later.
  */
-import { chunkPrefix } from "../manifest/keys.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import type { Retention } from "../retention/retention.js";
-import { GRACE_MS, MARKED_MAX, SWEEP_UNTIL_MS } from "./gc-timing.js";
-import type { Inventory } from "./inventory.js";
-import { type Marked, writeTrashList } from "./trash-list.js";
+import { chunkPrefix } from "../manifest/keys.ts";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import type { Retention } from "../retention/retention.ts";
+import { GRACE_MS, MARKED_MAX, SWEEP_UNTIL_MS } from "./gc-timing.ts";
+import type { Inventory } from "./inventory.ts";
+import { type Marked, writeTrashList } from "./trash-list.ts";
 
 /**
  * Writes a trash list if there is anything new to delete, and returns the list's content. `inventory` describes what

@@ -2,12 +2,12 @@
  * Besides checkpoints, a cluster writes small bookkeeping objects to its object store. Each pruning run ends by
  * deleting those that are no longer needed, and this file finds their keys.
  */
-import { checkpointOfKey, claimPrefix, pinPrefix, proofPrefix } from "../manifest/keys.js";
-import { obsoleteSpares } from "../manifest/spare.js";
-import type { ObjectStore } from "../object-store.js";
-import { obsoleteDamageMarks } from "./damage-marks.js";
-import { CLAIMS_FOR_MS, GRACE_MS, PIN_FOR_MS, TRASH_FOR_MS } from "./gc-timing.js";
-import type { Inventory } from "./inventory.js";
+import { checkpointOfKey, claimPrefix, pinPrefix, proofPrefix } from "../manifest/keys.ts";
+import { obsoleteSpares } from "../manifest/spare.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { obsoleteDamageMarks } from "./damage-marks.ts";
+import { CLAIMS_FOR_MS, GRACE_MS, PIN_FOR_MS, TRASH_FOR_MS } from "./gc-timing.ts";
+import type { Inventory } from "./inventory.ts";
 
 export async function obsoleteRecordKeys(
   objects: ObjectStore,

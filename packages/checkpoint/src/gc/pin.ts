@@ -6,11 +6,11 @@
  * A restore continues if it cannot write its pin, because a region must also be restorable from a read-only store.
  */
 import { AppError } from "@patina/base";
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import { checkpointOfKey, partsOfId, pinKey, pinPrefix } from "../manifest/keys.js";
-import type { ObjectStore } from "../object-store.js";
-import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.js";
-import { readTrashLists } from "./trash-list.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import { checkpointOfKey, partsOfId, pinKey, pinPrefix } from "../manifest/keys.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.ts";
+import { readTrashLists } from "./trash-list.ts";
 
 /** A pin expires after `PIN_FOR_MS`, so a running restore has to keep renewing it. */
 const RENEWALS_PER_LIFETIME = 3;

@@ -5,13 +5,13 @@
  * - The initial checkpoint, from which the last restore started the current generation (period between two restores).
  * - A checkpoint in which an agent has found writes that its database lacks. It may hold the only copy of them.
  */
-import { type CatalogEntry, tryReadManifest } from "../manifest/branches.js";
-import { readLatestGenerationRecord } from "../manifest/generation.js";
-import { INITIAL_CHECKPOINT_GENERATION } from "../manifest/keys.js";
-import { readLostWrites } from "../manifest/lost-writes.js";
-import { hasAllWritesOf } from "../manifest/version-vectors.js";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
+import { type CatalogEntry, tryReadManifest } from "../manifest/branches.ts";
+import { readLatestGenerationRecord } from "../manifest/generation.ts";
+import { INITIAL_CHECKPOINT_GENERATION } from "../manifest/keys.ts";
+import { readLostWrites } from "../manifest/lost-writes.ts";
+import { hasAllWritesOf } from "../manifest/version-vectors.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
 
 /** Returns the reason to keep each such checkpoint, by its id. */
 export async function pinnedByHistory(

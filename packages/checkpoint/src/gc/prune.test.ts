@@ -1,12 +1,12 @@
 /** What an undisturbed garbage collection deletes, and when. `gc.sized.slow.test.ts` covers races and failures. */
 import { expect, test } from "vitest";
-import { listCheckpoints } from "../manifest/list-checkpoints.js";
-import { chunkKey, claimPrefix, damagedPrefix, manifestKey, trashPrefix } from "../manifest/keys.js";
-import { s3Error } from "../s3/s3-error.js";
-import { claimPeriod } from "../schedule/claim.js";
-import { markDamaged } from "./damage-marks.js";
-import { GRACE_MS, TRASH_FOR_MS } from "./gc-timing.js";
-import { DAY, expectCleanAfter, expectIntact, World } from "../testing/gc-world.js";
+import { listCheckpoints } from "../manifest/list-checkpoints.ts";
+import { chunkKey, claimPrefix, damagedPrefix, manifestKey, trashPrefix } from "../manifest/keys.ts";
+import { s3Error } from "../s3/s3-error.ts";
+import { claimPeriod } from "../schedule/claim.ts";
+import { markDamaged } from "./damage-marks.ts";
+import { GRACE_MS, TRASH_FOR_MS } from "./gc-timing.ts";
+import { DAY, expectCleanAfter, expectIntact, World } from "../testing/gc-world.ts";
 
 test("an expired checkpoint is deleted a day after it was marked, and not before", async () => {
   const { world, old } = await World.withOld();

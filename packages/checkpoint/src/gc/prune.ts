@@ -6,14 +6,14 @@
  * another run "sweeps" (deletes) the listed objects that are still unused. Every run does both: it sweeps, then marks.
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { safetyObjections } from "../retention/safety-checks.js";
-import { limitDeletedBases } from "../retention/deletion-limit.js";
-import { RETENTION_POLICIES, type RetentionName } from "../retention/policy.js";
-import { decideRetention, type Retention } from "../retention/retention.js";
-import { mark } from "./mark.js";
-import { readInventory } from "./inventory.js";
-import { sweep, type Swept } from "./sweep.js";
+import type { ObjectStore } from "../object-store.ts";
+import { safetyObjections } from "../retention/safety-checks.ts";
+import { limitDeletedBases } from "../retention/deletion-limit.ts";
+import { RETENTION_POLICIES, type RetentionName } from "../retention/policy.ts";
+import { decideRetention, type Retention } from "../retention/retention.ts";
+import { mark } from "./mark.ts";
+import { readInventory } from "./inventory.ts";
+import { sweep, type Swept } from "./sweep.ts";
 
 export interface PruneOptions {
   readonly objects: ObjectStore;

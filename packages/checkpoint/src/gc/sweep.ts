@@ -7,13 +7,13 @@
  * An object that the bucket has locked is left for a later run, together with everything that it depends on.
  */
 import { AppError } from "@patina/base";
-import { chunkPrefix, manifestKey } from "../manifest/keys.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import type { Retention } from "../retention/retention.js";
-import { isLocked } from "../store-failure.js";
-import { GRACE_MS, SWEEP_MS_MAX, SWEEP_UNTIL_MS } from "./gc-timing.js";
-import type { Inventory } from "./inventory.js";
-import { obsoleteRecordKeys } from "./obsolete-records.js";
+import { chunkPrefix, manifestKey } from "../manifest/keys.ts";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import type { Retention } from "../retention/retention.ts";
+import { isLocked } from "../store-failure.ts";
+import { GRACE_MS, SWEEP_MS_MAX, SWEEP_UNTIL_MS } from "./gc-timing.ts";
+import type { Inventory } from "./inventory.ts";
+import { obsoleteRecordKeys } from "./obsolete-records.ts";
 
 export interface Swept {
   readonly manifests: number;

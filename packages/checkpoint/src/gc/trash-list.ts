@@ -3,11 +3,11 @@
  * pruning run has marked for deletion. Another run deletes them a day later, unless they are needed again by then.
  */
 import { z } from "zod";
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import { trashKey, trashPrefix } from "../manifest/keys.js";
-import { tryParseJsonBytes } from "../manifest/record-text.js";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import { trashKey, trashPrefix } from "../manifest/keys.ts";
+import { tryParseJsonBytes } from "../manifest/record-text.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
 
 const trashListSchema = z.object({
   fmt: z.literal(1),

@@ -6,14 +6,14 @@
  * checkpoint contains all of those transactions. Usually there is only one tip. Checkpoints are compared within one
  * generation, the numbered period between two restores.
  */
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import type { ObjectStore } from "../object-store.js";
-import { isUnreadable } from "../store-failure.js";
-import { initialCheckpointOf } from "./generation.js";
-import { type IdParts, manifestKey } from "./keys.js";
-import { readLostWrites } from "./lost-writes.js";
-import { type Manifest, parseManifest } from "./manifest.js";
-import { tipsOf } from "./version-vectors.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isUnreadable } from "../store-failure.ts";
+import { initialCheckpointOf } from "./generation.ts";
+import { type IdParts, manifestKey } from "./keys.ts";
+import { readLostWrites } from "./lost-writes.ts";
+import { type Manifest, parseManifest } from "./manifest.ts";
+import { tipsOf } from "./version-vectors.ts";
 
 /** What a listing of the store reveals about a checkpoint, without reading any object. */
 export interface CatalogEntry extends IdParts {

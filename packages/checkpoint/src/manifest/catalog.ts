@@ -3,14 +3,14 @@
  * The choice is an id, `latest`, or a time such as `10 minutes ago`.
  */
 import { hlcToMs, readTime } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { isUnreadable } from "../store-failure.js";
-import { type CatalogEntry, findTips } from "./branches.js";
-import { checkpointAtTime } from "./checkpoint-at-time.js";
-import { damageError, missing } from "./damage.js";
-import { INITIAL_CHECKPOINT_GENERATION, isManifestId, manifestKey, partsOfId } from "./keys.js";
-import { listCheckpoints, unknownCheckpointError } from "./list-checkpoints.js";
-import { type Manifest, parseManifest } from "./manifest.js";
+import type { ObjectStore } from "../object-store.ts";
+import { isUnreadable } from "../store-failure.ts";
+import { type CatalogEntry, findTips } from "./branches.ts";
+import { checkpointAtTime } from "./checkpoint-at-time.ts";
+import { damageError, missing } from "./damage.ts";
+import { INITIAL_CHECKPOINT_GENERATION, isManifestId, manifestKey, partsOfId } from "./keys.ts";
+import { listCheckpoints, unknownCheckpointError } from "./list-checkpoints.ts";
+import { type Manifest, parseManifest } from "./manifest.ts";
 
 /**
  * Reads the manifest that `which` selects. A time selects the most complete checkpoint that was taken up to then.

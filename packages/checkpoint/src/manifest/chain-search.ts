@@ -10,18 +10,18 @@
  * Each restore begins a new "generation", a numbered period of the cluster's history.
  */
 import { AppError } from "@patina/base";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import type { ObjectStore } from "../object-store.js";
-import { type CatalogEntry, COMPARED_MAX, findTips, tryReadManifest } from "./branches.js";
-import { newestByDate } from "./catalog.js";
-import { historyUpTo } from "./checkpoint-history.js";
-import { INITIAL_CHECKPOINT_GENERATION, partsOfId } from "./keys.js";
-import { type Damaged, KnownDamage } from "./known-damage.js";
-import type { Manifest } from "./manifest.js";
-import { readChain } from "./read-chain.js";
-import { isSuperseded } from "./superseded.js";
-import { vanishedBases } from "./vanished-bases.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { type CatalogEntry, COMPARED_MAX, findTips, tryReadManifest } from "./branches.ts";
+import { newestByDate } from "./catalog.ts";
+import { historyUpTo } from "./checkpoint-history.ts";
+import { INITIAL_CHECKPOINT_GENERATION, partsOfId } from "./keys.ts";
+import { type Damaged, KnownDamage } from "./known-damage.ts";
+import type { Manifest } from "./manifest.ts";
+import { readChain } from "./read-chain.ts";
+import { isSuperseded } from "./superseded.ts";
+import { vanishedBases } from "./vanished-bases.ts";
 
 /** The descriptions (manifests) of the checkpoints to restore, in order: a base, and the deltas after it. */
 export type Chain = readonly Manifest[];

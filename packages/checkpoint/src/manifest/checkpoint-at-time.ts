@@ -6,11 +6,11 @@
  * restore's initial checkpoint, because the checkpoint of 10:00 holds the data that was rolled back.
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import type { CatalogEntry } from "./branches.js";
-import { newestUnlessFutureDated } from "./future-dated.js";
-import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.js";
-import { INITIAL_CHECKPOINT_GENERATION } from "./keys.js";
+import type { ObjectStore } from "../object-store.ts";
+import type { CatalogEntry } from "./branches.ts";
+import { newestUnlessFutureDated } from "./future-dated.ts";
+import { generationAt, NO_GENERATION, recordedOrSpareGeneration } from "./generation.ts";
+import { INITIAL_CHECKPOINT_GENERATION } from "./keys.ts";
 
 /**
  * Returns the checkpoint's id. An undefined `atMs` means now. If no checkpoint fits, the result is normally undefined,

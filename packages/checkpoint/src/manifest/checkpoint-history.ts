@@ -6,10 +6,10 @@
  * an operator rolled back to B, and generation 2 then took D. The history of D is D, the initial checkpoint, B and A.
  * C is left out, because restoring it would undo the rollback.
  */
-import type { ObjectStore } from "../object-store.js";
-import { type CatalogEntry, tryReadManifest } from "./branches.js";
-import { initialCheckpointOf } from "./generation.js";
-import { INITIAL_CHECKPOINT_GENERATION, partsOfId } from "./keys.js";
+import type { ObjectStore } from "../object-store.ts";
+import { type CatalogEntry, tryReadManifest } from "./branches.ts";
+import { initialCheckpointOf } from "./generation.ts";
+import { INITIAL_CHECKPOINT_GENERATION, partsOfId } from "./keys.ts";
 
 /** Returns the checkpoint `newestId` and all that precede it, newest first. */
 export async function historyUpTo(

@@ -17,12 +17,12 @@
  *   currentGenerationIfNewer     yes       no       yes           a proven generation, for a running agent
  *   findNewerGeneration          yes       yes      yes           a proven generation, for a starting agent
  */
-import { readManifest } from "./catalog.js";
-import { listCheckpoints } from "./list-checkpoints.js";
-import type { GenerationRecord } from "./generation-record.js";
-import { readLatestGenerationRecord, highestRecordedGeneration, recordedOrSpareGeneration } from "./generation.js";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
+import { readManifest } from "./catalog.ts";
+import { listCheckpoints } from "./list-checkpoints.ts";
+import type { GenerationRecord } from "./generation-record.ts";
+import { readLatestGenerationRecord, highestRecordedGeneration, recordedOrSpareGeneration } from "./generation.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
 
 /** How many keys each listing requests. One is not enough, because an unrelated file may lie among the manifests. */
 const KEYS_PER_LISTING = 10;

@@ -4,7 +4,7 @@
  * two forms.
  */
 import { AppError } from "@patina/base";
-import { isDamage } from "../store-failure.js";
+import { isDamage } from "../store-failure.ts";
 
 export interface Finding {
   /** The object's key. */

@@ -3,7 +3,7 @@
  * as the newest only if all others are future-dated too. Without this rule, one checkpoint dated next year would keep
  * all others from being taken, restored or tested for a year.
  */
-import type { IdParts } from "./keys.js";
+import type { IdParts } from "./keys.ts";
 
 /** Allows for differences between the clocks of a store's servers. */
 const CLOCK_DIFFERENCE_MAX_MS = 60_000;

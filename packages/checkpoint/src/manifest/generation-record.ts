@@ -7,12 +7,12 @@
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import type { ObjectStore } from "../object-store.js";
-import { isUnreadable } from "../store-failure.js";
-import { damaged, damageError, type Finding, missing } from "./damage.js";
-import { generationKey } from "./keys.js";
-import { checksumStatusOf, timeSchema, tryParseJsonText } from "./record-text.js";
-import { readSpare, validTextsOf } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { isUnreadable } from "../store-failure.ts";
+import { damaged, damageError, type Finding, missing } from "./damage.ts";
+import { generationKey } from "./keys.ts";
+import { checksumStatusOf, timeSchema, tryParseJsonText } from "./record-text.ts";
+import { readSpare, validTextsOf } from "./spare.ts";
 
 const generationSchema = z.object({
   fmt: z.literal(1),

@@ -8,12 +8,12 @@
  * regularly copy the cluster's small records.
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
-import { type GenerationRecord, readGeneration } from "./generation-record.js";
-import { generationKey, generationOfKey, generationPrefix } from "./keys.js";
-import { withChecksum } from "./record-text.js";
-import { readSpare, type Spare } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
+import { type GenerationRecord, readGeneration } from "./generation-record.ts";
+import { generationKey, generationOfKey, generationPrefix } from "./keys.ts";
+import { withChecksum } from "./record-text.ts";
+import { readSpare, type Spare } from "./spare.ts";
 
 /** The generation number that stands for "no record". Real generations start at 1. */
 export const NO_GENERATION = 0;

@@ -1,13 +1,13 @@
 /** The copies of a cluster's records, and what readers make of them. */
 import { AppError, must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { prune } from "../gc/prune.js";
-import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import { readLatestGenerationRecord, openGeneration } from "./generation.js";
-import { backUpAndRecreateRecords } from "./keep-records.js";
-import { generationKey, ownerKey, sparePrefix } from "./keys.js";
-import { authoritiesOf } from "./owner-records.js";
-import { claimStore } from "./owner.js";
+import { prune } from "../gc/prune.ts";
+import { MemoryObjectStore } from "../memory/memory-object-store.ts";
+import { readLatestGenerationRecord, openGeneration } from "./generation.ts";
+import { backUpAndRecreateRecords } from "./keep-records.ts";
+import { generationKey, ownerKey, sparePrefix } from "./keys.ts";
+import { authoritiesOf } from "./owner-records.ts";
+import { claimStore } from "./owner.ts";
 
 const DAY = 86_400_000;
 const RECORD = { generation: 2, parent: 1, reason: "test", floor: "1234", atMs: 1, by: "ann" };

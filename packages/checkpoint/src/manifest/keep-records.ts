@@ -9,12 +9,12 @@
  * The records are therefore copied into one object, the spare. Every five minutes, agents call this file to write a new
  * spare if one is due, and to recreate missing records from it. Nothing is overwritten or deleted.
  */
-import type { ObjectStore } from "../object-store.js";
-import { generationInSpare, NO_GENERATION, highestRecordedGeneration } from "./generation.js";
-import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
-import { readRecordText } from "./record-text.js";
-import { NOTICE } from "./revocation-notices.js";
-import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf, writeSpare } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { generationInSpare, NO_GENERATION, highestRecordedGeneration } from "./generation.ts";
+import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.ts";
+import { readRecordText } from "./record-text.ts";
+import { NOTICE } from "./revocation-notices.ts";
+import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf, writeSpare } from "./spare.ts";
 
 export interface KeptRecords {
   /** The keys of records that were missing and have been recreated. */

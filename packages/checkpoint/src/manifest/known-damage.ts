@@ -7,12 +7,12 @@
  * tip (last checkpoint) of the excluded branch, and B is the cause of its loss.
  */
 import { AppError } from "@patina/base";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
-import { readManifest } from "./catalog.js";
-import { damagedCheckpoint } from "./damage.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
+import { readManifest } from "./catalog.ts";
+import { damagedCheckpoint } from "./damage.ts";
 
 /** A checkpoint that turned out to be damaged, either during a restore or when its manifest was read. */
 export interface Damaged {

@@ -4,9 +4,9 @@
  * generation (the numbered period between two restores), the time and the kind of checkpoint.
  */
 import { AppError, TIME_FORMS } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import type { CatalogEntry } from "./branches.js";
-import { beforeManifests, manifestIdOf, manifestPrefix, partsOfId } from "./keys.js";
+import type { ObjectStore } from "../object-store.ts";
+import type { CatalogEntry } from "./branches.ts";
+import { beforeManifests, manifestIdOf, manifestPrefix, partsOfId } from "./keys.ts";
 
 /** The most checkpoints that an error message lists. */
 const NAMED_MAX = 5;

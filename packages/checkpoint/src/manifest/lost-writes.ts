@@ -10,11 +10,11 @@
  * A note applies until the members have those writes, or an operator's restore begins a new numbered "generation".
  */
 import { z } from "zod";
-import type { ObjectStore } from "../object-store.js";
-import { canonicalBytes } from "./canonical-json.js";
-import { lostPrefix } from "./keys.js";
-import { holdingsSchema, type Manifest } from "./manifest.js";
-import { tryParseJsonText, readRecordText } from "./record-text.js";
+import type { ObjectStore } from "../object-store.ts";
+import { canonicalBytes } from "./canonical-json.ts";
+import { lostPrefix } from "./keys.ts";
+import { holdingsSchema, type Manifest } from "./manifest.ts";
+import { tryParseJsonText, readRecordText } from "./record-text.ts";
 
 /** Only this many of the newest notes are read. */
 const READ_MAX = 10;

@@ -3,9 +3,9 @@
  * command. Several steps of a command such as a restore select checkpoints, and each would otherwise list 30,000 keys
  * and read a thousand manifests. The cache also makes all steps agree on which checkpoint is `latest`.
  */
-import { guardWrites } from "../guarded-object-store.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import { manifestPrefix } from "./keys.js";
+import { guardWrites } from "../guarded-object-store.ts";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import { manifestPrefix } from "./keys.ts";
 
 /** The size of the manifest cache. Once it is full, other manifests are read from the store each time. */
 const CACHE_BYTES_MAX = 64 * 2 ** 20;

@@ -6,12 +6,12 @@
  */
 import { AppError, type Holdings, messageOf, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
 import { z } from "zod";
-import { CHUNK_BYTES_MAX, STORED_BYTES_MAX } from "../limits.js";
-import type { ObjectStore } from "../object-store.js";
-import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
-import { damaged, damageError } from "./damage.js";
-import { formatHoldings } from "./holdings-text.js";
-import { chunkKey, type Level, LEVELS, manifestIdFor, manifestKey } from "./keys.js";
+import { CHUNK_BYTES_MAX, STORED_BYTES_MAX } from "../limits.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.ts";
+import { damaged, damageError } from "./damage.ts";
+import { formatHoldings } from "./holdings-text.ts";
+import { chunkKey, type Level, LEVELS, manifestIdFor, manifestKey } from "./keys.ts";
 
 /** The newest `minReader` that this release understands. */
 const READER_VERSION = 2;

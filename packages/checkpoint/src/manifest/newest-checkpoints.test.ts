@@ -1,8 +1,8 @@
 /** The newest manifests are found with a few lists, whenever the region has stopped. */
 import { expect, test, vi } from "vitest";
-import { openObjectStore } from "../open-object-store.js";
-import { manifestIdFor, manifestKey } from "./keys.js";
-import { readNewestManifests } from "./newest-checkpoints.js";
+import { openObjectStore } from "../open-object-store.ts";
+import { manifestIdFor, manifestKey } from "./keys.ts";
+import { readNewestManifests } from "./newest-checkpoints.ts";
 
 const [HOUR, DAY] = [3_600_000, 86_400_000];
 const BEGAN_MS = Date.UTC(2026, 0, 1);

@@ -3,12 +3,12 @@
  * there are. Agents do this at startup and in their regular checks, to find out whether the object store has writes
  * that their own database lacks. Only one generation, the period between two restores, is searched.
  */
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import type { ObjectStore } from "../object-store.js";
-import { type CatalogEntry, tryReadManifest } from "./branches.js";
-import { listCheckpoints } from "./list-checkpoints.js";
-import { isFutureDated } from "./future-dated.js";
-import type { Manifest } from "./manifest.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { type CatalogEntry, tryReadManifest } from "./branches.ts";
+import { listCheckpoints } from "./list-checkpoints.ts";
+import { isFutureDated } from "./future-dated.ts";
+import type { Manifest } from "./manifest.ts";
 
 export interface NewestManifestsQuery {
   readonly cluster: { readonly name: string; readonly generation: number };

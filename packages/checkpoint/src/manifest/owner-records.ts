@@ -3,11 +3,11 @@
  * the certificate authorities (CAs) of the fleet that may write the cluster's checkpoints. A missing or damaged record
  * is taken from the spare, an object into which agents regularly copy the cluster's small records.
  */
-import type { ObjectStore } from "../object-store.js";
-import { type OwnerRecord, ownerRecordSchema, replacementTimes } from "./authority-history.js";
-import { ownerPrefix } from "./keys.js";
-import { tryParseJsonText, readRecordText } from "./record-text.js";
-import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { type OwnerRecord, ownerRecordSchema, replacementTimes } from "./authority-history.ts";
+import { ownerPrefix } from "./keys.ts";
+import { tryParseJsonText, readRecordText } from "./record-text.ts";
+import { copiedKeysUnder, type Copy, readSpare, type Spare, validTextsOf } from "./spare.ts";
 
 /** The valid owner records, oldest first, and all the CAs that they name. */
 export interface Owners {

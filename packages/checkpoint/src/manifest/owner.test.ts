@@ -1,10 +1,10 @@
 /** Who may write to a store. */
 import { expect, test } from "vitest";
-import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import { takeCheckpoint } from "../taking/take.js";
-import { sampleFacts } from "../testing/sample.js";
-import { ownerKey } from "./keys.js";
-import { claimStore } from "./owner.js";
+import { MemoryObjectStore } from "../memory/memory-object-store.ts";
+import { takeCheckpoint } from "../taking/take.ts";
+import { sampleFacts } from "../testing/sample.ts";
+import { ownerKey } from "./keys.ts";
+import { claimStore } from "./owner.ts";
 
 const WRITER = sampleFacts().by.node;
 const STRANGER = "c".repeat(32);

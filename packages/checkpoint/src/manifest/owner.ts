@@ -6,14 +6,14 @@
  * outlive every disk and host. When the fleet rotates its CA, it adds further records.
  */
 import { AppError, originNode } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { newlyReplacedCas, replacementTimes } from "./authority-history.js";
-import { tryReadManifest } from "./branches.js";
-import { ownerKey } from "./keys.js";
-import { listCheckpoints } from "./list-checkpoints.js";
-import { type Owners, parseOwners, readOwnerTexts } from "./owner-records.js";
-import { withChecksum } from "./record-text.js";
-import { readSpare } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { newlyReplacedCas, replacementTimes } from "./authority-history.ts";
+import { tryReadManifest } from "./branches.ts";
+import { ownerKey } from "./keys.ts";
+import { listCheckpoints } from "./list-checkpoints.ts";
+import { type Owners, parseOwners, readOwnerTexts } from "./owner-records.ts";
+import { withChecksum } from "./record-text.ts";
+import { readSpare } from "./spare.ts";
 
 /** An agent or operator that wants to use the store. The fields show which fleet the claimant belongs to. */
 export interface Claimant {

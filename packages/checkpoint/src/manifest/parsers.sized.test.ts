@@ -2,16 +2,16 @@
 import { fuzz, FUZZ_TEST, type Parser, searchOf, sized } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import { readProofs, recordProof } from "../proof/proof.js";
-import { sampleFacts } from "../testing/sample.js";
-import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
-import { readGeneration } from "./generation-record.js";
-import { manifestHoldings } from "./holdings-text.js";
-import { generationKey, manifestIdFor } from "./keys.js";
-import { noteLostWrites, readLostWrites } from "./lost-writes.js";
-import { buildManifest, type Manifest, manifestBytes, parseManifest } from "./manifest.js";
-import { withChecksum } from "./record-text.js";
+import { MemoryObjectStore } from "../memory/memory-object-store.ts";
+import { readProofs, recordProof } from "../proof/proof.ts";
+import { sampleFacts } from "../testing/sample.ts";
+import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.ts";
+import { readGeneration } from "./generation-record.ts";
+import { manifestHoldings } from "./holdings-text.ts";
+import { generationKey, manifestIdFor } from "./keys.ts";
+import { noteLostWrites, readLostWrites } from "./lost-writes.ts";
+import { buildManifest, type Manifest, manifestBytes, parseManifest } from "./manifest.ts";
+import { withChecksum } from "./record-text.ts";
 
 const chunk = { id: "a".repeat(64), bytes: 9, stored: 5, codec: "brotli" } as const;
 const manifest = buildManifest("iad", sampleFacts(), { bytes: 9, sha256: "b".repeat(64), chunks: [chunk] });

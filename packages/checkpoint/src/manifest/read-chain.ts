@@ -2,11 +2,11 @@
  * Reads the chain of a checkpoint, for restores and verification. A delta holds only the changes since its parent, so
  * this file follows the parents in the manifests (the checkpoints' descriptions) back to a base, a full checkpoint.
  */
-import type { ObjectStore } from "../object-store.js";
-import { readManifest } from "./catalog.js";
-import { damaged, damageError, attributeDamageTo, missing } from "./damage.js";
-import { manifestKey, partsOfId } from "./keys.js";
-import { type Manifest, parseManifest } from "./manifest.js";
+import type { ObjectStore } from "../object-store.ts";
+import { readManifest } from "./catalog.ts";
+import { damaged, damageError, attributeDamageTo, missing } from "./damage.ts";
+import { manifestKey, partsOfId } from "./keys.ts";
+import { type Manifest, parseManifest } from "./manifest.ts";
 
 /**
  * A longer chain must be damaged. Real chains stay much shorter, because agents regularly take a new base, or one large

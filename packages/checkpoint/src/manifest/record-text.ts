@@ -4,9 +4,9 @@
  * skip the record or use a copy.
  */
 import { z } from "zod";
-import type { ObjectStore } from "../object-store.js";
-import { isUnreadable } from "../store-failure.js";
-import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
+import type { ObjectStore } from "../object-store.ts";
+import { isUnreadable } from "../store-failure.ts";
+import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.ts";
 
 const objectSchema = z.record(z.string(), z.json());
 

@@ -3,10 +3,10 @@
  * replicated row. A revoked host may be unable to reach any member, and would then never receive that row, so the
  * members also post a notice.
  */
-import type { ObjectStore } from "../object-store.js";
-import { noticeKey, noticePrefix } from "./keys.js";
-import { readRecordText, UNREADABLE_TEXT } from "./record-text.js";
-import { readSpare, type Spare } from "./spare.js";
+import type { ObjectStore } from "../object-store.ts";
+import { noticeKey, noticePrefix } from "./keys.ts";
+import { readRecordText, UNREADABLE_TEXT } from "./record-text.ts";
+import { readSpare, type Spare } from "./spare.ts";
 
 /** The content of every notice. Only the notice's object key (its path) says which host is revoked. */
 export const NOTICE = '{"fmt":1}';

@@ -5,9 +5,9 @@
  * spare, on which readers fall back.
  */
 import { z } from "zod";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import { SPARE_NUMBER_MAX, spareKey, sparePrefix } from "./keys.js";
-import { checksumStatusOf, tryParseJsonText, readRecordText, withChecksum } from "./record-text.js";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import { SPARE_NUMBER_MAX, spareKey, sparePrefix } from "./keys.ts";
+import { checksumStatusOf, tryParseJsonText, readRecordText, withChecksum } from "./record-text.ts";
 
 /** A copy of a record. */
 export type Copy = { readonly key: string; readonly text: string };

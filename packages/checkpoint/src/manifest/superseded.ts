@@ -4,8 +4,8 @@
  * restorable one has its writes, or builds on a later base (full checkpoint). If even its manifest is unreadable, its
  * writes are unknown, and any later restorable checkpoint supersedes it.
  */
-import { hasAllWritesOf } from "./version-vectors.js";
-import type { Manifest } from "./manifest.js";
+import { hasAllWritesOf } from "./version-vectors.ts";
+import type { Manifest } from "./manifest.ts";
 
 type State = Pick<Manifest, "takenAtMs" | "holdings" | "digest">;
 

@@ -6,11 +6,11 @@
  * is a proof for Tuesday's base, but the newest listed checkpoint is from Monday, then Tuesday's base has vanished.
  */
 import { type AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import type { CatalogEntry } from "./branches.js";
-import { damageError, missing } from "./damage.js";
-import { checkpointOfKey, manifestKey, partsOfId, proofPrefix } from "./keys.js";
-import { readRecordText, UNREADABLE_TEXT } from "./record-text.js";
+import type { ObjectStore } from "../object-store.ts";
+import type { CatalogEntry } from "./branches.ts";
+import { damageError, missing } from "./damage.ts";
+import { checkpointOfKey, manifestKey, partsOfId, proofPrefix } from "./keys.ts";
+import { readRecordText, UNREADABLE_TEXT } from "./record-text.ts";
 
 /** How many of the newest proofs are examined. */
 const PROOFS_MAX = 3;

@@ -6,7 +6,7 @@
  * `{ b: "1-4" }`. A state (a checkpoint's content) that no other state includes is called a tip.
  */
 import { Ranges } from "@patina/base";
-import type { Manifest } from "./manifest.js";
+import type { Manifest } from "./manifest.ts";
 
 type WithHoldings = Pick<Manifest, "holdings">;
 

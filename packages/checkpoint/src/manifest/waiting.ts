@@ -4,10 +4,10 @@
  * status` and running members read it. This file writes and reads those notes.
  */
 import { z } from "zod";
-import type { ObjectStore } from "../object-store.js";
-import { canonicalBytes } from "./canonical-json.js";
-import { waitingKey, waitingPrefix } from "./keys.js";
-import { tryParseJsonText, readRecordText } from "./record-text.js";
+import type { ObjectStore } from "../object-store.ts";
+import { canonicalBytes } from "./canonical-json.ts";
+import { waitingKey, waitingPrefix } from "./keys.ts";
+import { tryParseJsonText, readRecordText } from "./record-text.ts";
 
 /** All agents of a cluster share one note for each period. */
 export const WAITING_PERIOD_MS = 60_000;

@@ -2,9 +2,9 @@
  * Finds checkpoints across all clusters of an object store. Commands use this when they have a store's URL but do not
  * know which clusters it holds, for example to list its content or to move it.
  */
-import type { ObjectStore } from "../object-store.js";
-import type { CatalogEntry } from "./branches.js";
-import { clusterOfKey, manifestIdOf, partsOfId } from "./keys.js";
+import type { ObjectStore } from "../object-store.ts";
+import type { CatalogEntry } from "./branches.ts";
+import { clusterOfKey, manifestIdOf, partsOfId } from "./keys.ts";
 
 /** Returns the checkpoints of each cluster, from a single listing of all objects. */
 export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<string, CatalogEntry[]>> {

@@ -9,7 +9,7 @@ import {
   type ObjectFacts,
   type ObjectStore,
   type StoredObject,
-} from "../object-store.js";
+} from "../object-store.ts";
 
 export class MemoryObjectStore implements ObjectStore {
   readonly url: string;

@@ -4,12 +4,12 @@
  * A store may hold the same chunk in several objects, whose keys differ in a copy number. The checkpoint's manifest
  * names one of them, with its compressed size. If that object is damaged, the content is taken from any of the others.
  */
-import { damaged, damageError, type Finding } from "../manifest/damage.js";
-import { type ChunkDescription, chunkKeyOf } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { isDamage } from "../store-failure.js";
-import { decodeChunk, packInCallingThread } from "../taking/chunk-codec.js";
-import { readChunk } from "../taking/chunk-object.js";
+import { damaged, damageError, type Finding } from "../manifest/damage.ts";
+import { type ChunkDescription, chunkKeyOf } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { isDamage } from "../store-failure.ts";
+import { decodeChunk, packInCallingThread } from "../taking/chunk-codec.ts";
+import { readChunk } from "../taking/chunk-object.ts";
 
 interface CopiedChunk {
   /** The bytes that this call wrote and read back. A write under another copy number is not read back, so it is 0. */

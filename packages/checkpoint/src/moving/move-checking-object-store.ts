@@ -7,11 +7,11 @@
  *
  * A cluster that moves alone leaves its marker in its own folder, which the wrapper lists at the same moments.
  */
-import { generationOfKey, isFinishedKey, manifestIdOf, partsOfId } from "../manifest/keys.js";
-import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { SEALING } from "../sealing/stored-key-records.js";
-import { readIncomingMove, readMoveMarker, movedError, unfinishedMoveError } from "./move-records.js";
-import { isCopiedRecord } from "./store-copy.js";
+import { generationOfKey, isFinishedKey, manifestIdOf, partsOfId } from "../manifest/keys.ts";
+import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.ts";
+import { SEALING } from "../sealing/stored-key-records.ts";
+import { readIncomingMove, readMoveMarker, movedError, unfinishedMoveError } from "./move-records.ts";
+import { isCopiedRecord } from "./store-copy.ts";
 
 /**
  * Whether the key names the numbered record with which an operator's restore commits. Every read and write of such a

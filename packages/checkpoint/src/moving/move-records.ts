@@ -14,11 +14,11 @@
  */
 import { AppError, printable } from "@patina/base";
 import { z } from "zod";
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import { movedPrefix } from "../manifest/keys.js";
-import { tryParseJsonBytes } from "../manifest/record-text.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import { SEALING } from "../sealing/stored-key-records.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import { movedPrefix } from "../manifest/keys.ts";
+import { tryParseJsonBytes } from "../manifest/record-text.ts";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import { SEALING } from "../sealing/stored-key-records.ts";
 
 const BEGUN = "moves/begun.json";
 const DONE = "moves/done.json";

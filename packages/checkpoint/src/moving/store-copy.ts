@@ -8,12 +8,12 @@
  * A damaged checkpoint is copied too, and stays recognisably damaged. If it were left out, a restore from the new store
  * would silently present an older state as the newest.
  */
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { type Finding, findingOf } from "../manifest/damage.js";
-import { clusterOfKey, clusterPrefix, CONTENT_NAMED, manifestIdOf } from "../manifest/keys.js";
-import { type ChunkDescription, chunkKeyOf, parseManifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { copyChunk, writeAndVerify } from "./chunk-copy.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { type Finding, findingOf } from "../manifest/damage.ts";
+import { clusterOfKey, clusterPrefix, CONTENT_NAMED, manifestIdOf } from "../manifest/keys.ts";
+import { type ChunkDescription, chunkKeyOf, parseManifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { copyChunk, writeAndVerify } from "./chunk-copy.ts";
 
 /**
  * These two limits keep at most 16 chunks in memory. Most checkpoints have one small chunk, so latency matters most.

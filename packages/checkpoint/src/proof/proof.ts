@@ -3,10 +3,10 @@
  * manifest. The record marks the base as verified, and its duration predicts that of a real restore.
  */
 import { z } from "zod";
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
-import { timeSchema, tryParseJsonText, readRecordText } from "../manifest/record-text.js";
-import type { ObjectStore } from "../object-store.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.ts";
+import { timeSchema, tryParseJsonText, readRecordText } from "../manifest/record-text.ts";
+import type { ObjectStore } from "../object-store.ts";
 
 /** How many of a base's newest proofs are tried in order to find an intact one. */
 const TRIED_MAX = 3;

@@ -3,7 +3,7 @@ import { mkdtemp, rmdir, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { assertDiskSpace, COMMAND_DIR_PREFIX, freeBytes } from "./disk-space.js";
+import { assertDiskSpace, COMMAND_DIR_PREFIX, freeBytes } from "./disk-space.ts";
 
 test("a copy that leaves the reserve free is accepted, and a larger one is refused", async () => {
   const { bavail, bsize } = await statfs(tmpdir());

@@ -7,7 +7,7 @@ import { statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
-import { exists } from "./durable-file.js";
+import { exists } from "./durable-file.ts";
 
 /** The space that is left free for the database and its log, which keep growing during the copy. */
 const RESERVE_BYTES = 64 << 20;

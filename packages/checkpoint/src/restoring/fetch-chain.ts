@@ -3,11 +3,11 @@
  * followed by deltas (incremental changes). They become the files `state.db`, `delta-1`, `delta-2` and so on.
  */
 import { join } from "node:path";
-import { attributeDamageTo } from "../manifest/damage.js";
-import type { Manifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { ignoreProgress, type OnProgress } from "../progress.js";
-import { fetchContent, type FetchOptions } from "./fetch-content.js";
+import { attributeDamageTo } from "../manifest/damage.ts";
+import type { Manifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { ignoreProgress, type OnProgress } from "../progress.ts";
+import { fetchContent, type FetchOptions } from "./fetch-content.ts";
 
 /** The database's name in a data directory. */
 export const DATABASE_FILE = "state.db";

@@ -5,17 +5,17 @@
  */
 import { constants, type FileHandle, open } from "node:fs/promises";
 import { must } from "@patina/base";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { sha256Hex } from "../manifest/canonical-json.js";
-import { readChunk } from "../taking/chunk-object.js";
-import type { Unpack } from "../taking/chunk-codec.js";
-import { GrowingFileHash } from "../taking/chunking.js";
-import { damaged, damageError } from "../manifest/damage.js";
-import { manifestKey } from "../manifest/keys.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import type { ChunkDescription, Manifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { ignoreProgress, type OnProgress } from "../progress.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { sha256Hex } from "../manifest/canonical-json.ts";
+import { readChunk } from "../taking/chunk-object.ts";
+import type { Unpack } from "../taking/chunk-codec.ts";
+import { GrowingFileHash } from "../taking/chunking.ts";
+import { damaged, damageError } from "../manifest/damage.ts";
+import { manifestKey } from "../manifest/keys.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { ChunkDescription, Manifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { ignoreProgress, type OnProgress } from "../progress.ts";
 
 export interface FetchOptions {
   readonly onProgress?: OnProgress;

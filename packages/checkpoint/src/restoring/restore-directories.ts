@@ -6,8 +6,8 @@
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { AppError } from "@patina/base";
-import { isManifestId } from "../manifest/keys.js";
-import { exists, removeTree, unlessAbsent } from "./durable-file.js";
+import { isManifestId } from "../manifest/keys.ts";
+import { exists, removeTree, unlessAbsent } from "./durable-file.ts";
 
 /** The infix of a directory in which the new state is being built. */
 export const BUILDING = ".restore-";

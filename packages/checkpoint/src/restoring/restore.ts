@@ -15,15 +15,15 @@
 import { copyFile, rename, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { AppError, asAppError, messageOf, must } from "@patina/base";
-import { whilePinned } from "../gc/pin.js";
-import type { Manifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { ignoreProgress, type OnProgress } from "../progress.js";
-import { isDamage } from "../store-failure.js";
-import type { Unpack } from "../taking/chunk-codec.js";
-import { assertDiskSpace } from "./disk-space.js";
-import { exists, isErrno, makeDirectory, removeTree, syncPath, syncTree, unlessAbsent } from "./durable-file.js";
-import { chainBytes, DATABASE_FILE, fetchChain, type FetchedDelta } from "./fetch-chain.js";
+import { whilePinned } from "../gc/pin.ts";
+import type { Manifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { ignoreProgress, type OnProgress } from "../progress.ts";
+import { isDamage } from "../store-failure.ts";
+import type { Unpack } from "../taking/chunk-codec.ts";
+import { assertDiskSpace } from "./disk-space.ts";
+import { exists, isErrno, makeDirectory, removeTree, syncPath, syncTree, unlessAbsent } from "./durable-file.ts";
+import { chainBytes, DATABASE_FILE, fetchChain, type FetchedDelta } from "./fetch-chain.ts";
 import {
   assertReplaceable,
   BUILDING,
@@ -32,7 +32,7 @@ import {
   leftoverCheckpointIds,
   namesIn,
   READY,
-} from "./restore-directories.js";
+} from "./restore-directories.ts";
 
 /**
  * This file exists while the downloaded image is being modified. Such a directory cannot be reused after an

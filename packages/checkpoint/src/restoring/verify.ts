@@ -3,15 +3,15 @@
  * checkpoints that it builds on. A full check reads and hashes every object. A quick check reads only small or suspect
  * objects, and compares the others' sizes. The agents' regular checks and `patina checkpoint verify` use this file.
  */
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { readChain } from "../manifest/read-chain.js";
-import { findChunkSizeProblem, readChunk } from "../taking/chunk-object.js";
-import { damaged, type Finding, findingOf } from "../manifest/damage.js";
-import { damagedKey, damagedPrefix, manifestKey, unrestorableKey } from "../manifest/keys.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { ignoreProgress, type OnProgress } from "../progress.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { readChain } from "../manifest/read-chain.ts";
+import { findChunkSizeProblem, readChunk } from "../taking/chunk-object.ts";
+import { damaged, type Finding, findingOf } from "../manifest/damage.ts";
+import { damagedKey, damagedPrefix, manifestKey, unrestorableKey } from "../manifest/keys.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import { chunkKeyOf, type Manifest } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { ignoreProgress, type OnProgress } from "../progress.ts";
 
 export interface VerifyOptions {
   /**

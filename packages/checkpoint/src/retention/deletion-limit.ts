@@ -4,8 +4,8 @@
  * faulty clock, policy or test restore, and the limit gives an operator time to notice. If the cause is harmless, such
  * as several days without pruning, the limit only delays the deletion.
  */
-import { partsOfId } from "../manifest/keys.js";
-import type { StoredCheckpoint, Retention } from "./retention.js";
+import { partsOfId } from "../manifest/keys.ts";
+import type { StoredCheckpoint, Retention } from "./retention.ts";
 
 const BASES_SHARE_MAX = 0.25;
 

@@ -3,7 +3,7 @@
  * operators apply the same numbers. It has separate rules for deltas and for bases (full checkpoints). A base is
  * verified once it has passed a test restore.
  */
-import type { Level } from "../manifest/keys.js";
+import type { Level } from "../manifest/keys.ts";
 
 export interface RetentionPolicy {
   /**

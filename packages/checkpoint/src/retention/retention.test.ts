@@ -4,11 +4,11 @@
  */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Level, LEVELS, manifestIdFor } from "../manifest/keys.js";
-import { safetyObjections } from "./safety-checks.js";
-import { limitDeletedBases } from "./deletion-limit.js";
-import { MANUAL_BASES_MAX, RETENTION_POLICIES } from "./policy.js";
-import { decideRetention, type StoredCheckpoint, type RetentionFacts } from "./retention.js";
+import { type Level, LEVELS, manifestIdFor } from "../manifest/keys.ts";
+import { safetyObjections } from "./safety-checks.ts";
+import { limitDeletedBases } from "./deletion-limit.ts";
+import { MANUAL_BASES_MAX, RETENTION_POLICIES } from "./policy.ts";
+import { decideRetention, type StoredCheckpoint, type RetentionFacts } from "./retention.ts";
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;

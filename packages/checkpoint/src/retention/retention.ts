@@ -9,9 +9,9 @@
  * The other checkpoints are deltas, which build on a parent. From the longest interval to the shortest, the levels are
  * `base` (daily), `d2` (hourly), `d1` (every 5 minutes) and `d0` (every 10 seconds).
  */
-import { isFutureDated } from "../manifest/future-dated.js";
-import { type IdParts, LEVELS } from "../manifest/keys.js";
-import { MANUAL_BASES_MAX, type RetentionPolicy } from "./policy.js";
+import { isFutureDated } from "../manifest/future-dated.ts";
+import { type IdParts, LEVELS } from "../manifest/keys.ts";
+import { MANUAL_BASES_MAX, type RetentionPolicy } from "./policy.ts";
 
 /** A checkpoint in the store, and the parent that it applies to. */
 export interface StoredCheckpoint extends IdParts {

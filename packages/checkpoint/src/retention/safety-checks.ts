@@ -3,9 +3,9 @@
  * listing can be compared with those announcements. If an announced checkpoint is missing although it has not expired,
  * the listing cannot be trusted, and nothing is deleted without `--force`.
  */
-import { partsOfId } from "../manifest/keys.js";
-import type { RetentionPolicy } from "./policy.js";
-import type { StoredCheckpoint, Retention } from "./retention.js";
+import { partsOfId } from "../manifest/keys.ts";
+import type { RetentionPolicy } from "./policy.ts";
+import type { StoredCheckpoint, Retention } from "./retention.ts";
 
 export interface KnownCheckpoints {
   readonly stored: readonly StoredCheckpoint[];

@@ -1,6 +1,6 @@
 /** Checks which keys the printed policies cover. `separate-stores.proof` installs them on a real server. */
 import { expect, test } from "vitest";
-import { accessPolicy, STORE_ROLES, type StoreRole } from "./access-policy.js";
+import { accessPolicy, STORE_ROLES, type StoreRole } from "./access-policy.ts";
 
 const KEYS = [
   "v1/iad/m/a.json",

@@ -3,8 +3,8 @@
  * `infra/terraform/policies/` contain the same statements.
  */
 import { AppError } from "@patina/base";
-import { CREATE_ONLY_PROBE } from "./bucket.js";
-import { parseS3Url, type S3Location } from "./s3-url.js";
+import { CREATE_ONLY_PROBE } from "./bucket.ts";
+import { parseS3Url, type S3Location } from "./s3-url.ts";
 
 /** `full` suits agents that prune their own checkpoints. A `writer` cannot delete, so it needs a separate `pruner`. */
 export const STORE_ROLES = ["full", "writer", "pruner"] as const;

@@ -10,14 +10,14 @@
  */
 import { createHash } from "node:crypto";
 import type { S3Client } from "@aws-sdk/client-s3";
-import type { ObjectFacts, StoredObject } from "../object-store.js";
-import { yieldingSlices } from "../yielding-slices.js";
-import { checkDigest, factsInHeadReply, nextPageToken, objectsIn, readBody } from "./replies.js";
-import type { Attempt } from "./retries.js";
-import { isLockRefusal, nameOf, statusOf } from "./s3-error.js";
-import type { S3Limits } from "./s3-limits.js";
-import type { S3Location } from "./s3-url.js";
-import { s3Sdk } from "./sdk.js";
+import type { ObjectFacts, StoredObject } from "../object-store.ts";
+import { yieldingSlices } from "../yielding-slices.ts";
+import { checkDigest, factsInHeadReply, nextPageToken, objectsIn, readBody } from "./replies.ts";
+import type { Attempt } from "./retries.ts";
+import { isLockRefusal, nameOf, statusOf } from "./s3-error.ts";
+import type { S3Limits } from "./s3-limits.ts";
+import type { S3Location } from "./s3-url.ts";
+import { s3Sdk } from "./sdk.ts";
 
 /** One page of a listing. `next` is the token for the following page, if there is one. */
 export interface Page {

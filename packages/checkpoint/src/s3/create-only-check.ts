@@ -5,8 +5,8 @@
  * enabled.
  */
 import { AppError } from "@patina/base";
-import { CREATE_ONLY_PROBE, type S3Bucket, type Send } from "./bucket.js";
-import { withSettings } from "./s3-url.js";
+import { CREATE_ONLY_PROBE, type S3Bucket, type Send } from "./bucket.ts";
+import { withSettings } from "./s3-url.ts";
 
 const PROBE_BYTES = Buffer.from("Shows whether this store keeps the first of two writes.\n");
 

@@ -6,10 +6,10 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import type { ObjectStore } from "../object-store.js";
-import { openObjectStore } from "../open-object-store.js";
-import { failureOf } from "../store-failure.js";
-import type { S3Limits } from "./s3-limits.js";
+import type { ObjectStore } from "../object-store.ts";
+import { openObjectStore } from "../open-object-store.ts";
+import { failureOf } from "../store-failure.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 const EMPTY = "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>";
 let dir: string;

@@ -7,8 +7,8 @@
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "@patina/base";
-import { RoleUnreachableError } from "./request-errors.js";
-import { isCredentialError } from "./s3-error.js";
+import { RoleUnreachableError } from "./request-errors.ts";
+import { isCredentialError } from "./s3-error.ts";
 
 type Source = S3Client["config"]["credentials"];
 type Keys = Awaited<ReturnType<Source>>;

@@ -4,8 +4,8 @@
  * otherwise just time out.
  */
 import { hostSettings } from "@patina/system";
-import { whyIgnored } from "./proxy-choice.js";
-import { parseS3Url } from "./s3-url.js";
+import { whyIgnored } from "./proxy-choice.ts";
+import { parseS3Url } from "./s3-url.ts";
 
 /** Returns a warning with a remedy, or undefined if no proxy is ignored or the store is not S3. It sends no request. */
 export function ignoredProxyWarning(store: string): string | undefined {

@@ -6,10 +6,10 @@ import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { asAppError } from "@patina/base";
 import { afterEach, expect, test, vi } from "vitest";
-import type { ObjectStore } from "../object-store.js";
-import { openObjectStore } from "../open-object-store.js";
-import { failureOf, type StoreFailure } from "../store-failure.js";
-import type { S3Limits } from "./s3-limits.js";
+import type { ObjectStore } from "../object-store.ts";
+import { openObjectStore } from "../open-object-store.ts";
+import { failureOf, type StoreFailure } from "../store-failure.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 type Step = (answer: ServerResponse, asked: IncomingMessage, body: Buffer) => unknown;
 

@@ -1,7 +1,7 @@
 /** The parsers of stores' URLs survive any input. */
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseS3Url } from "./s3-url.js";
+import { parseS3Url } from "./s3-url.ts";
 
 const PARSERS: readonly Parser[] = [
   {

@@ -6,7 +6,7 @@
  * The library `proxy-from-env` would match neither networks nor a bare domain's subdomains in `NO_PROXY`.
  */
 import type { HostSettings } from "@patina/system";
-import { matchesNoProxy } from "./no-proxy.js";
+import { matchesNoProxy } from "./no-proxy.ts";
 
 /**
  * Returns the proxy to use, or undefined for a direct connection. A proxy that does not speak HTTP, such as SOCKS, is

@@ -3,7 +3,7 @@
  * to do. `s3-error.ts` looks a failure up by its name, such as `NoSuchBucket`, and otherwise by its HTTP status.
  */
 import type { ErrorCode } from "@patina/base";
-import type { StoreFailure } from "../store-failure.js";
+import type { StoreFailure } from "../store-failure.ts";
 
 export interface Remedy {
   readonly code: ErrorCode;

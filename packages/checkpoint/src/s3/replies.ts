@@ -6,10 +6,10 @@ import { createHash } from "node:crypto";
 import { addAbortSignal, type Readable } from "node:stream";
 import type { GetObjectCommandOutput, HeadObjectCommandOutput, ListObjectsV2CommandOutput } from "@aws-sdk/client-s3";
 import { AppError } from "@patina/base";
-import type { ObjectFacts, StoredObject } from "../object-store.js";
-import { CorruptError, NotS3Error, TruncatedError } from "./request-errors.js";
-import { nameOf } from "./s3-error.js";
-import type { S3Limits } from "./s3-limits.js";
+import type { ObjectFacts, StoredObject } from "../object-store.ts";
+import { CorruptError, NotS3Error, TruncatedError } from "./request-errors.ts";
+import { nameOf } from "./s3-error.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 /** Objects in these storage classes cannot be read immediately. */
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);

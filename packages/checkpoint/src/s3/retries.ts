@@ -7,9 +7,9 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { AppError } from "@patina/base";
-import { isOutage } from "../store-failure.js";
-import { isClosedConnection, isOneOffFailure } from "./s3-error.js";
-import type { S3Limits } from "./s3-limits.js";
+import { isOutage } from "../store-failure.ts";
+import { isClosedConnection, isOneOffFailure } from "./s3-error.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 3000;

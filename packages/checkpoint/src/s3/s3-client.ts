@@ -4,11 +4,11 @@
  * such as a captive portal.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
-import { NotS3Error } from "./request-errors.js";
-import type { S3Limits } from "./s3-limits.js";
-import type { S3Location } from "./s3-url.js";
-import { s3Sdk } from "./sdk.js";
-import { S3HttpsAgent } from "./s3-https-agent.js";
+import { NotS3Error } from "./request-errors.ts";
+import type { S3Limits } from "./s3-limits.ts";
+import type { S3Location } from "./s3-url.ts";
+import { s3Sdk } from "./sdk.ts";
+import { S3HttpsAgent } from "./s3-https-agent.ts";
 
 /** An access key for one store. Without it, the SDK looks in the environment, in profiles and for a role. */
 export interface S3Credentials {

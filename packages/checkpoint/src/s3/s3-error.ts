@@ -7,7 +7,7 @@
  * temporary outage, a refusal or damaged data. Where that would be wrong, `details.failure` overrides it.
  */
 import { AppError, messageOf } from "@patina/base";
-import type { StoreFailure } from "../store-failure.js";
+import type { StoreFailure } from "../store-failure.ts";
 import {
   CONSOLE_PORT,
   CORRUPT,
@@ -22,8 +22,8 @@ import {
   SECRET_WRONG,
   TIMEOUT,
   UNREACHABLE,
-} from "./remedies.js";
-import { CorruptError } from "./request-errors.js";
+} from "./remedies.ts";
+import { CorruptError } from "./request-errors.ts";
 
 export interface S3Context {
   /** The operation for the error message, such as "write" in "cannot write KEY". */

@@ -6,11 +6,11 @@ import { type AddressInfo, createServer as createSilentServer, type Socket } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { openObjectStore } from "../open-object-store.js";
-import { type CompanyNetwork, startCompanyNetwork } from "../testing/s3/company-network.js";
-import { ignoredProxyWarning } from "./ignored-proxy.js";
-import { proxyFor } from "./proxy-choice.js";
-import { s3Error } from "./s3-error.js";
+import { openObjectStore } from "../open-object-store.ts";
+import { type CompanyNetwork, startCompanyNetwork } from "../testing/s3/company-network.ts";
+import { ignoredProxyWarning } from "./ignored-proxy.ts";
+import { proxyFor } from "./proxy-choice.ts";
+import { s3Error } from "./s3-error.ts";
 
 const EMPTY = "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>";
 const server = createServer((_, answer) => answer.end(EMPTY));

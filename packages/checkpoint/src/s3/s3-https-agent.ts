@@ -10,9 +10,9 @@ import { messageOf } from "@patina/base";
 import { forFirstRequest, hostCaContext, hostSettings } from "@patina/system";
 import { Agent, type AgentConnectOpts } from "agent-base";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { proxyFor } from "./proxy-choice.js";
-import { ProxyRefusedError, ProxyUnreachableError } from "./request-errors.js";
-import type { S3Limits } from "./s3-limits.js";
+import { proxyFor } from "./proxy-choice.ts";
+import { ProxyRefusedError, ProxyUnreachableError } from "./request-errors.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 const DIRECT = "direct";
 

@@ -2,13 +2,13 @@
 import { type AddressInfo, createServer } from "node:net";
 import { needs } from "@patina/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { examineStore } from "../doctor/examine-store.js";
-import { openObjectStore } from "../open-object-store.js";
-import type { ObjectStore } from "../object-store.js";
-import { OBJECT_STORE_CASES } from "../testing/object-store-suite.js";
-import { CEPH_PROGRAMS, type CephServer, startCephServer } from "../testing/s3/ceph-server.js";
-import { type Fault, type FaultProxy, startFaultProxy } from "../testing/s3/fault-proxy.js";
-import type { S3Limits } from "./s3-limits.js";
+import { examineStore } from "../doctor/examine-store.ts";
+import { openObjectStore } from "../open-object-store.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { OBJECT_STORE_CASES } from "../testing/object-store-suite.ts";
+import { CEPH_PROGRAMS, type CephServer, startCephServer } from "../testing/s3/ceph-server.ts";
+import { type Fault, type FaultProxy, startFaultProxy } from "../testing/s3/fault-proxy.ts";
+import type { S3Limits } from "./s3-limits.ts";
 
 describe("S3", needs(...CEPH_PROGRAMS), () => {
   let ceph: CephServer;

@@ -16,18 +16,18 @@ import {
   type ObjectFacts,
   type ObjectStore,
   type StoredObject,
-} from "../object-store.js";
-import { CREATE_ONLY_PROBE, S3Bucket, type Send } from "./bucket.js";
-import { ConcurrencyLimit } from "./concurrency-limit.js";
-import { CreateOnlyCheck } from "./create-only-check.js";
-import { CredentialRefresher } from "./credential-refresher.js";
-import { ignoredProxyWarning } from "./ignored-proxy.js";
-import { NotS3Error } from "./request-errors.js";
-import { type Attempt, Retries } from "./retries.js";
-import { createS3Client, type S3Credentials } from "./s3-client.js";
-import { s3Error } from "./s3-error.js";
-import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
-import type { S3Location } from "./s3-url.js";
+} from "../object-store.ts";
+import { CREATE_ONLY_PROBE, S3Bucket, type Send } from "./bucket.ts";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
+import { CreateOnlyCheck } from "./create-only-check.ts";
+import { CredentialRefresher } from "./credential-refresher.ts";
+import { ignoredProxyWarning } from "./ignored-proxy.ts";
+import { NotS3Error } from "./request-errors.ts";
+import { type Attempt, Retries } from "./retries.ts";
+import { createS3Client, type S3Credentials } from "./s3-client.ts";
+import { s3Error } from "./s3-error.ts";
+import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.ts";
+import type { S3Location } from "./s3-url.ts";
 
 /**
  * From this size on, an upload has a timeout that depends on its size, instead of the idle timeout. The kernel and

@@ -1,7 +1,7 @@
 /** Parsing S3 URLs, refusing credentials in them, and the limit on concurrent operations. */
 import { describe, expect, test } from "vitest";
-import { ConcurrencyLimit } from "./concurrency-limit.js";
-import { parseS3Url } from "./s3-url.js";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
+import { parseS3Url } from "./s3-url.ts";
 
 describe("an s3:// URL", () => {
   test("names the bucket, the prefix and the options for its server", () => {

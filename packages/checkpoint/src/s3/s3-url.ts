@@ -7,7 +7,7 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import { z } from "zod";
-import { checkPrefix } from "../object-store.js";
+import { checkPrefix } from "../object-store.ts";
 
 const flag = z.enum(["0", "1"]).transform((text) => text === "1");
 

@@ -1,11 +1,11 @@
 /** What self-hosted servers were seen to do, played by an imitation. `ops/e2e/src/recovery/s3-servers.proof.test.ts` runs the real ones. */
 import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { ObjectStore } from "../object-store.js";
-import { type CheckpointStore, openCheckpointStore, openObjectStore } from "../open-object-store.js";
-import { type KeyRing, newKeyRing } from "../sealing/key-ring.js";
-import { startFaultProxy } from "../testing/s3/fault-proxy.js";
-import { type Habits, ImitatedProvider } from "../testing/s3/imitated-provider.js";
+import type { ObjectStore } from "../object-store.ts";
+import { type CheckpointStore, openCheckpointStore, openObjectStore } from "../open-object-store.ts";
+import { type KeyRing, newKeyRing } from "../sealing/key-ring.ts";
+import { startFaultProxy } from "../testing/s3/fault-proxy.ts";
+import { type Habits, ImitatedProvider } from "../testing/s3/imitated-provider.ts";
 
 const OPTIONS = { entropy: randomBytes, s3Limits: { outageMs: 0 } };
 const open = (url: string): ObjectStore => openObjectStore(url, OPTIONS);

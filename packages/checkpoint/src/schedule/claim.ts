@@ -4,10 +4,10 @@
  * simultaneous checkpoints do no harm. If its owner dies, the claim expires by the store's clock, and another member
  * creates a claim with the next attempt number.
  */
-import { canonicalBytes } from "../manifest/canonical-json.js";
-import { isFutureDated } from "../manifest/future-dated.js";
-import { claimKey, type Work } from "../manifest/keys.js";
-import type { ObjectStore } from "../object-store.js";
+import { canonicalBytes } from "../manifest/canonical-json.ts";
+import { isFutureDated } from "../manifest/future-dated.ts";
+import { claimKey, type Work } from "../manifest/keys.ts";
+import type { ObjectStore } from "../object-store.ts";
 
 export interface Claim {
   readonly work: Work;

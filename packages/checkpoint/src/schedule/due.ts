@@ -10,8 +10,8 @@
  * A restore therefore reads at most a base, 23 d2, 11 d1 and 29 d0. Periods follow the object store's clock, so that
  * all members agree on them. It does no harm if a member checks late, twice, or at the same time as another member.
  */
-import { isFutureDated } from "../manifest/future-dated.js";
-import { type Level, LEVELS } from "../manifest/keys.js";
+import { isFutureDated } from "../manifest/future-dated.ts";
+import { type Level, LEVELS } from "../manifest/keys.ts";
 
 export interface ScheduleConfig {
   /** The length of a level's period, in milliseconds. */

@@ -1,11 +1,11 @@
 /** When checkpoints are due, which member takes them, and when a claim expires. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { Level } from "../manifest/keys.js";
-import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import { claimPeriod } from "./claim.js";
-import { DEFAULT_SCHEDULE, checkpointDueAt } from "./due.js";
-import { countMembersAhead } from "./turn.js";
+import type { Level } from "../manifest/keys.ts";
+import { MemoryObjectStore } from "../memory/memory-object-store.ts";
+import { claimPeriod } from "./claim.ts";
+import { DEFAULT_SCHEDULE, checkpointDueAt } from "./due.ts";
+import { countMembersAhead } from "./turn.ts";
 
 const DAY = 86_400_000;
 const due = (nowMs: number, newest: [Level, number][]) => checkpointDueAt(nowMs, new Map(newest), DEFAULT_SCHEDULE);

@@ -4,7 +4,7 @@
  * soon takes over.
  */
 import { rendezvous } from "@patina/base";
-import type { Work } from "../manifest/keys.js";
+import type { Work } from "../manifest/keys.ts";
 
 /** Returns the number of members ahead of `self`, which is 0 for the first. `members` must include `self`. */
 export function countMembersAhead(

@@ -1,12 +1,12 @@
 /** No single record of the key, and no expiry rule, makes a store unreadable. Repairs neither overwrite nor delete. */
 import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { MemoryObjectStore } from "../memory/memory-object-store.js";
-import type { ObjectStore } from "../object-store.js";
-import { type KeyRing, newKeyRing, withNewKey } from "./key-ring.js";
-import { SealedObjectStore } from "./sealed-object-store.js";
-import { keyCopiesIn } from "./key-copies.js";
-import { isRotated, retireOldKeys, rewrapStoreKey } from "./key-rotation.js";
+import { MemoryObjectStore } from "../memory/memory-object-store.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { type KeyRing, newKeyRing, withNewKey } from "./key-ring.ts";
+import { SealedObjectStore } from "./sealed-object-store.ts";
+import { keyCopiesIn } from "./key-copies.ts";
+import { isRotated, retireOldKeys, rewrapStoreKey } from "./key-rotation.ts";
 
 const DAY_MS = 86_400_000;
 const [FIRST, SECOND] = ["sealing/0000000001.json", "sealing/0000000002.json"];

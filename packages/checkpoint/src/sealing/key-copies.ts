@@ -5,10 +5,10 @@
  * Agents regularly check that two intact, recent records exist for the ring's current key, and otherwise append a new
  * pair. For example, if records 1 and 2 are four days old, or one of them is damaged, an agent writes 3 and 4.
  */
-import type { ObjectStore } from "../object-store.js";
-import { type UnwrapResult, wrapKey } from "./key-record.js";
-import type { Entropy, KeyRing } from "./key-ring.js";
-import { addRecords, KEY_COPIES, listRecords, readRecords, recordNumber } from "./stored-key-records.js";
+import type { ObjectStore } from "../object-store.ts";
+import { type UnwrapResult, wrapKey } from "./key-record.ts";
+import type { Entropy, KeyRing } from "./key-ring.ts";
+import { addRecords, KEY_COPIES, listRecords, readRecords, recordNumber } from "./stored-key-records.ts";
 
 /** At this age records are renewed, well before a bucket's expiry rule of one week could delete them. */
 const RENEWED_AFTER_MS = 4 * 86_400_000;

@@ -3,9 +3,9 @@
  * own key in records, each of which is wrapped (encrypted) with one of the keys in the key file (the ring).
  */
 import { AppError } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import type { KeyRing } from "./key-ring.js";
-import { type ReadRecord, SEALING } from "./stored-key-records.js";
+import type { ObjectStore } from "../object-store.ts";
+import type { KeyRing } from "./key-ring.ts";
+import { type ReadRecord, SEALING } from "./stored-key-records.ts";
 
 const RECORD_LOST =
   "An agent that has run since before the loss writes the record again: do not restart it. Otherwise bring back an earlier version of the object. The key file alone does not open the store.";

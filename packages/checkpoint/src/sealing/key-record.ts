@@ -8,8 +8,8 @@
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { must } from "@patina/base";
 import { z } from "zod";
-import { canonicalBytes, canonicalJson, sha256Hex } from "../manifest/canonical-json.js";
-import type { Entropy, KeyRing } from "./key-ring.js";
+import { canonicalBytes, canonicalJson, sha256Hex } from "../manifest/canonical-json.ts";
+import type { Entropy, KeyRing } from "./key-ring.ts";
 
 const recordSchema = z.strictObject({
   fmt: z.literal(1),

@@ -15,7 +15,7 @@ import { AppError, messageOf } from "@patina/base";
 import { decodeText, parseJsonText } from "@patina/system";
 import { z } from "zod";
 import { readFile } from "node:fs/promises";
-import { sha256Hex } from "../manifest/canonical-json.js";
+import { sha256Hex } from "../manifest/canonical-json.ts";
 
 const key = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 hex digits");
 

@@ -5,12 +5,12 @@
  * 1. Once the ring has a new current key, `rewrapStoreKey` adds records for it. Old and new key files now both work.
  * 2. When every reader has the new file, `retireOldKeys` deletes the other records.
  */
-import type { ObjectStore } from "../object-store.js";
-import { ensureRecentKeyCopies, keyCopiesIn, opensWithCurrentKey } from "./key-copies.js";
-import { sealingMismatchError } from "./key-errors.js";
-import type { Entropy, KeyRing } from "./key-ring.js";
-import { loadOrCreateStoreKey } from "./store-key.js";
-import { listRecords, NO_RECORD, readRecords } from "./stored-key-records.js";
+import type { ObjectStore } from "../object-store.ts";
+import { ensureRecentKeyCopies, keyCopiesIn, opensWithCurrentKey } from "./key-copies.ts";
+import { sealingMismatchError } from "./key-errors.ts";
+import type { Entropy, KeyRing } from "./key-ring.ts";
+import { loadOrCreateStoreKey } from "./store-key.ts";
+import { listRecords, NO_RECORD, readRecords } from "./stored-key-records.ts";
 
 /** Wraps the store's key with the ring's current key as well. Does nothing if that was done before. */
 export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<void> {

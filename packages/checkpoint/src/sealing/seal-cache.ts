@@ -9,11 +9,11 @@
  * of running processes. This class then writes the cached key back.
  */
 import { must } from "@patina/base";
-import type { ObjectStore } from "../object-store.js";
-import { ensureRecentKeyCopies, type KeptKey } from "./key-copies.js";
-import { noUsableRecordError, unsealedStoreError } from "./key-errors.js";
-import type { Entropy, KeyRing } from "./key-ring.js";
-import { createEncryptingSeal, type Seal, createSigningSeal } from "./seals.js";
+import type { ObjectStore } from "../object-store.ts";
+import { ensureRecentKeyCopies, type KeptKey } from "./key-copies.ts";
+import { noUsableRecordError, unsealedStoreError } from "./key-errors.ts";
+import type { Entropy, KeyRing } from "./key-ring.ts";
+import { createEncryptingSeal, type Seal, createSigningSeal } from "./seals.ts";
 import {
   loadStoreKey,
   type KeySearch,
@@ -22,7 +22,7 @@ import {
   samplesOf,
   tryKeyRecords,
   type StoreKey,
-} from "./store-key.js";
+} from "./store-key.ts";
 
 export interface SealingOptions {
   /** The content of the key file, or undefined to read the file on first use. */

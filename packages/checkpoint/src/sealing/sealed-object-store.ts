@@ -16,13 +16,13 @@
  */
 import { createHmac } from "node:crypto";
 import { AppError } from "@patina/base";
-import { damaged, damageError } from "../manifest/damage.js";
-import { CONTENT_NAMED } from "../manifest/keys.js";
-import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { SealCache, type SealingOptions } from "./seal-cache.js";
-import type { Seal } from "./seals.js";
-import type { KeptKey } from "./key-copies.js";
-import { SEALING } from "./stored-key-records.js";
+import { damaged, damageError } from "../manifest/damage.ts";
+import { CONTENT_NAMED } from "../manifest/keys.ts";
+import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.ts";
+import { SealCache, type SealingOptions } from "./seal-cache.ts";
+import type { Seal } from "./seals.ts";
+import type { KeptKey } from "./key-copies.ts";
+import { SEALING } from "./stored-key-records.ts";
 
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;

@@ -10,8 +10,8 @@
  * years.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
-import { yieldingSlices } from "../yielding-slices.js";
-import type { Entropy } from "./key-ring.js";
+import { yieldingSlices } from "../yielding-slices.ts";
+import type { Entropy } from "./key-ring.ts";
 
 export interface Seal {
   /** The number of bytes that sealing adds to an object. */

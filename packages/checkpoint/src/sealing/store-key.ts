@@ -6,12 +6,12 @@
  * enough, so an older key file keeps working until its records are deleted.
  */
 import { AppError } from "@patina/base";
-import { CLUSTER_MOVE_MARKER, CONTENT_NAMED } from "../manifest/keys.js";
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import { sealingMismatchError, noUsableRecordError, recordLostError, unsealedStoreError } from "./key-errors.js";
-import { type Opened, repairFlippedBit, wrapKey } from "./key-record.js";
-import type { Entropy, KeyRing } from "./key-ring.js";
-import { looksSealed } from "./seals.js";
+import { CLUSTER_MOVE_MARKER, CONTENT_NAMED } from "../manifest/keys.ts";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import { sealingMismatchError, noUsableRecordError, recordLostError, unsealedStoreError } from "./key-errors.ts";
+import { type Opened, repairFlippedBit, wrapKey } from "./key-record.ts";
+import type { Entropy, KeyRing } from "./key-ring.ts";
+import { looksSealed } from "./seals.ts";
 import {
   addRecords,
   KEY_COPIES,
@@ -20,7 +20,7 @@ import {
   readRecords,
   recordName,
   recordNumber,
-} from "./stored-key-records.js";
+} from "./stored-key-records.ts";
 
 /** How many of the newest records are searched for a flipped bit if no record opens. */
 const REPAIR_TRIES_MAX = 4;

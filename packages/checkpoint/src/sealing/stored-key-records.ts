@@ -3,9 +3,9 @@
  * `sealing/0000000001.json`, `sealing/0000000002.json` and so on. Each holds the same store key, encrypted with one of
  * the keys in the operator's key file (the ring). New records get new numbers, so nothing has to be overwritten.
  */
-import type { ObjectStore, StoredObject } from "../object-store.js";
-import { unwrapKey, type UnwrapResult } from "./key-record.js";
-import type { KeyRing } from "./key-ring.js";
+import type { ObjectStore, StoredObject } from "../object-store.ts";
+import { unwrapKey, type UnwrapResult } from "./key-record.ts";
+import type { KeyRing } from "./key-ring.ts";
 
 export const SEALING = "sealing/";
 

@@ -4,8 +4,8 @@
  * bytes that would look like damage.
  */
 import { AppError } from "@patina/base";
-import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import { isSealed } from "./stored-key-records.js";
+import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.ts";
+import { isSealed } from "./stored-key-records.ts";
 
 export class UnsealedObjectStore implements ObjectStore {
   readonly url: string;

@@ -14,9 +14,9 @@ import {
   type BrotliOptions,
   constants,
 } from "node:zlib";
-import { sha256Hex } from "../manifest/canonical-json.js";
-import { damaged, type Finding } from "../manifest/damage.js";
-import type { ChunkDescription } from "../manifest/manifest.js";
+import { sha256Hex } from "../manifest/canonical-json.ts";
+import { damaged, type Finding } from "../manifest/damage.ts";
+import type { ChunkDescription } from "../manifest/manifest.ts";
 
 const compress = promisify(brotliCompress);
 

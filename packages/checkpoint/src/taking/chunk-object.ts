@@ -3,12 +3,12 @@
  * same chunk, because each day's uploads write their own copy. If the object that a manifest names is damaged, any
  * intact copy is used instead, such as one from a later checkpoint.
  */
-import { damaged, type Finding, findingOf, missing } from "../manifest/damage.js";
-import { STORED_BYTES_MAX } from "../limits.js";
-import { chunkKey } from "../manifest/keys.js";
-import { type ChunkDescription, chunkKeyOf } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { decodeChunk, type Unpack } from "./chunk-codec.js";
+import { damaged, type Finding, findingOf, missing } from "../manifest/damage.ts";
+import { STORED_BYTES_MAX } from "../limits.ts";
+import { chunkKey } from "../manifest/keys.ts";
+import { type ChunkDescription, chunkKeyOf } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { decodeChunk, type Unpack } from "./chunk-codec.ts";
 
 export interface ChunkRead {
   /** The uncompressed content, or undefined if no copy is intact. */

@@ -3,8 +3,8 @@ import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { sha256Hex } from "../manifest/canonical-json.js";
-import { GrowingFileHash } from "./chunking.js";
+import { sha256Hex } from "../manifest/canonical-json.ts";
+import { GrowingFileHash } from "./chunking.ts";
 
 const CHUNK_BYTES = 1_100_000;
 

@@ -4,7 +4,7 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
-import { type Pack, type PackedChunk, packInPool } from "./chunk-codec.js";
+import { type Pack, type PackedChunk, packInPool } from "./chunk-codec.ts";
 
 /** A chunk of a file, not yet compressed. */
 export interface Chunk {

@@ -10,12 +10,12 @@ import { pathToFileURL } from "node:url";
 import { Rng } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { readManifest } from "../manifest/catalog.js";
-import { listCheckpoints } from "../manifest/list-checkpoints.js";
-import { FileObjectStore } from "../file/file-object-store.js";
-import { takeCheckpoint } from "./take.js";
-import { sampleFacts, writeSampleImage } from "../testing/sample.js";
-import { verifyCheckpoint } from "../restoring/verify.js";
+import { readManifest } from "../manifest/catalog.ts";
+import { listCheckpoints } from "../manifest/list-checkpoints.ts";
+import { FileObjectStore } from "../file/file-object-store.ts";
+import { takeCheckpoint } from "./take.ts";
+import { sampleFacts, writeSampleImage } from "../testing/sample.ts";
+import { verifyCheckpoint } from "../restoring/verify.ts";
 
 const IMAGE_BYTES = 600_000;
 const CHUNK_BYTES = 64 * 1024;

@@ -4,20 +4,20 @@
  * exists. An interrupted upload therefore never looks complete, and two members can safely upload at the same time.
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
-import { UPLOAD_MS_MAX } from "../gc/gc-timing.js";
-import { chunkKey, manifestKey } from "../manifest/keys.js";
-import type { Pack } from "./chunk-codec.js";
-import { checkLimits, type CheckpointLimits, DEFAULT_LIMITS } from "../limits.js";
+import { UPLOAD_MS_MAX } from "../gc/gc-timing.ts";
+import { chunkKey, manifestKey } from "../manifest/keys.ts";
+import type { Pack } from "./chunk-codec.ts";
+import { checkLimits, type CheckpointLimits, DEFAULT_LIMITS } from "../limits.ts";
 import {
   buildManifest,
   type CheckpointFacts,
   type ContentDescription,
   type Manifest,
   manifestBytes,
-} from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import { ignoreProgress, type OnProgress } from "../progress.js";
-import { uploadContent } from "./upload.js";
+} from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { ignoreProgress, type OnProgress } from "../progress.ts";
+import { uploadContent } from "./upload.ts";
 
 export interface TakeCheckpoint {
   readonly objects: ObjectStore;

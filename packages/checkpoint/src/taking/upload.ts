@@ -7,16 +7,16 @@
  */
 import { stat } from "node:fs/promises";
 import { AppError } from "@patina/base";
-import { forEachConcurrent } from "../for-each-concurrent.js";
-import { GRACE_MS } from "../gc/gc-timing.js";
-import { readCopyIfIntact } from "./chunk-object.js";
-import type { Pack, PackedChunk } from "./chunk-codec.js";
-import { type Chunk, readChunks } from "./chunking.js";
-import { chunkKey } from "../manifest/keys.js";
-import type { CheckpointLimits } from "../limits.js";
-import type { ChunkDescription, ContentDescription } from "../manifest/manifest.js";
-import type { ObjectStore } from "../object-store.js";
-import type { OnProgress } from "../progress.js";
+import { forEachConcurrent } from "../for-each-concurrent.ts";
+import { GRACE_MS } from "../gc/gc-timing.ts";
+import { readCopyIfIntact } from "./chunk-object.ts";
+import type { Pack, PackedChunk } from "./chunk-codec.ts";
+import { type Chunk, readChunks } from "./chunking.ts";
+import { chunkKey } from "../manifest/keys.ts";
+import type { CheckpointLimits } from "../limits.ts";
+import type { ChunkDescription, ContentDescription } from "../manifest/manifest.ts";
+import type { ObjectStore } from "../object-store.ts";
+import type { OnProgress } from "../progress.ts";
 
 export interface Upload {
   readonly objects: ObjectStore;

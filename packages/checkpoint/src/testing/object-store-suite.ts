@@ -1,6 +1,6 @@
 /** The tests that every object store must pass. Each case gets an empty store and throws if it fails. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import type { ListRange, ObjectStore } from "../object-store.js";
+import type { ListRange, ObjectStore } from "../object-store.ts";
 
 export interface ObjectStoreCase {
   readonly name: string;

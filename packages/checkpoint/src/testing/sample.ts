@@ -1,7 +1,7 @@
 /** Sample checkpoints for tests: plausible facts, and images that compress only in part. */
 import { writeFile } from "node:fs/promises";
 import { Ranges, Rng } from "@patina/base";
-import type { CheckpointFacts } from "../manifest/manifest.js";
+import type { CheckpointFacts } from "../manifest/manifest.ts";
 
 const ORIGIN_A = "a".repeat(48);
 const ORIGIN_B = "b".repeat(48);

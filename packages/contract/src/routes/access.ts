@@ -9,11 +9,11 @@
 import { APP_PATTERN, isNodeId } from "@patina/base";
 import { CREDENTIAL_ID, isNetwork } from "@patina/security";
 import { z } from "zod";
-import { oneOf } from "../parameters.js";
-import { LEVELS, RIGHTS } from "../rights.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { NEWER, row, strings, time } from "../shapes/values.js";
+import { oneOf } from "../parameters.ts";
+import { LEVELS, RIGHTS } from "../rights.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { NEWER, row, strings, time } from "../shapes/values.ts";
 
 const YEAR_SECONDS = 366 * 86_400;
 const PATTERNS_MAX = 32;

@@ -8,10 +8,10 @@
  */
 import { LOCAL_PATTERN, LOCAL_PATTERNS_MAX } from "@patina/endpoints";
 import { z } from "zod";
-import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { localApps, machineDescription } from "../shapes/health.js";
+import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { localApps, machineDescription } from "../shapes/health.ts";
 import {
   availabilityFields,
   endpointList,
@@ -21,8 +21,8 @@ import {
   placement,
   result,
   watchLine,
-} from "../shapes/placement.js";
-import { missingRegion, placementClass, row, strings, time } from "../shapes/values.js";
+} from "../shapes/placement.ts";
+import { missingRegion, placementClass, row, strings, time } from "../shapes/values.ts";
 
 /** The default (`usual`) and the largest number of machines in one page. */
 export const INSTANCES_PAGE = { usual: 100, max: 10_000 } as const;

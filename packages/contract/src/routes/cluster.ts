@@ -6,11 +6,11 @@
  * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
  */
 import { z } from "zod";
-import { AFTER, text, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { reportedFinding } from "../shapes/health.js";
-import { cluster, counts, NEWER, retried, row, stamp, strings } from "../shapes/values.js";
+import { AFTER, text, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { reportedFinding } from "../shapes/health.ts";
+import { cluster, counts, NEWER, retried, row, stamp, strings } from "../shapes/values.ts";
 
 export const QUARANTINE_PAGE = { usual: 100, max: 1000 } as const;
 

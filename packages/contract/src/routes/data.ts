@@ -4,11 +4,11 @@
  * _handoff_) and the cluster's schema. Comments explain the fields of a declaration where they first appear.
  */
 import { z } from "zod";
-import { flag, oneOf, text, whole } from "../parameters.js";
-import { declare, NDJSON } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { liveLine, queryLine, statement, transaction } from "../shapes/statements.js";
-import { NEWER, row, strings, written } from "../shapes/values.js";
+import { flag, oneOf, text, whole } from "../parameters.ts";
+import { declare, NDJSON } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { liveLine, queryLine, statement, transaction } from "../shapes/statements.ts";
+import { NEWER, row, strings, written } from "../shapes/values.ts";
 
 const STATEMENT_HINT =
   'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.';

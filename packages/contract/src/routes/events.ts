@@ -3,10 +3,10 @@
  * record most events themselves, and commands report the operations that no single agent sees in full.
  */
 import { z } from "zod";
-import { text, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { event } from "../shapes/event.js";
+import { text, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { event } from "../shapes/event.ts";
 
 export const EVENTS_PAGE = { usual: 100, max: 2000 } as const;
 

@@ -9,9 +9,9 @@
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { APP_STATES, IMPAIRED_APPS_MAX } from "@patina/health";
 import { z } from "zod";
-import { flag, oneOf, text, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { named } from "../schema.js";
+import { flag, oneOf, text, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { named } from "../schema.ts";
 import {
   emptiedApp,
   hurtApps,
@@ -21,8 +21,8 @@ import {
   machineCounts,
   machineDescription,
   severity,
-} from "../shapes/health.js";
-import { NEWER, strings } from "../shapes/values.js";
+} from "../shapes/health.ts";
+import { NEWER, strings } from "../shapes/values.ts";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
 export const UNHEALTHY_APPS_MAX = 20_000;

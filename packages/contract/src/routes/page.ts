@@ -6,12 +6,12 @@
  * In a declaration, `right` is the permission that the caller needs, and `answer` is the schema of the response.
  */
 import { z } from "zod";
-import { flag, text } from "../parameters.js";
-import { declare } from "../route.js";
-import { named } from "../schema.js";
-import { event } from "../shapes/event.js";
-import { hurtApps, localApps, severity, someNames, waitingMs } from "../shapes/health.js";
-import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.js";
+import { flag, text } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { named } from "../schema.ts";
+import { event } from "../shapes/event.ts";
+import { hurtApps, localApps, severity, someNames, waitingMs } from "../shapes/health.ts";
+import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.ts";
 
 /** The state of a worker, which the dashboard shows as one tile. */
 const tileState = named("TileState", () =>

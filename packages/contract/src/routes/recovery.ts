@@ -7,11 +7,11 @@
  * `isRepeatable` says whether a retry is safe.
  */
 import { z } from "zod";
-import { flag } from "../parameters.js";
-import { declare, NDJSON } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { waitingMs } from "../shapes/health.js";
-import { counts, stamp, strings } from "../shapes/values.js";
+import { flag } from "../parameters.ts";
+import { declare, NDJSON } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { waitingMs } from "../shapes/health.ts";
+import { counts, stamp, strings } from "../shapes/values.ts";
 
 /** The most rows in one rewrite. They form one transaction, which must not block the agent's main thread for long. */
 export const REWRITE_ROWS_MAX = 250;

@@ -9,11 +9,11 @@
 import { INDEX_PARTS_MAX } from "@patina/base";
 import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/placement";
 import { z } from "zod";
-import { AFTER, flag, text, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { explanation, indexRow, quarantinedRow, regionExplanation, regionHealth } from "../shapes/explanation.js";
-import { location, NEWER, retried, strings } from "../shapes/values.js";
+import { AFTER, flag, text, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { explanation, indexRow, quarantinedRow, regionExplanation, regionHealth } from "../shapes/explanation.ts";
+import { location, NEWER, retried, strings } from "../shapes/values.ts";
 
 /** The most rows that a publisher may send in one request. */
 export const PUBLISHED_ROWS_MAX = 1000;

@@ -4,10 +4,10 @@
  */
 import { TIMELINE_KINDS } from "@patina/endpoints";
 import { z } from "zod";
-import { text, whole } from "../parameters.js";
-import { declare } from "../route.js";
-import { named } from "../schema.js";
-import { event } from "../shapes/event.js";
+import { text, whole } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { named } from "../schema.ts";
+import { event } from "../shapes/event.ts";
 
 export const TIMELINE_PAGE = { usual: 30, max: 1000 } as const;
 

@@ -8,12 +8,12 @@
  */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { z } from "zod";
-import { amount, flag, text } from "../parameters.js";
-import { declare } from "../route.js";
-import { lazy, named } from "../schema.js";
-import { MOVED_TABLE, moveState, moveStep } from "../shapes/move.js";
-import { exclusion } from "../shapes/placement.js";
-import { NEWER, strings } from "../shapes/values.js";
+import { amount, flag, text } from "../parameters.ts";
+import { declare } from "../route.ts";
+import { lazy, named } from "../schema.ts";
+import { MOVED_TABLE, moveState, moveStep } from "../shapes/move.ts";
+import { exclusion } from "../shapes/placement.ts";
+import { NEWER, strings } from "../shapes/values.ts";
 
 export const DRAIN_WAIT_MS_MAX = 20_000;
 /** The lowest limit for automatic removal. A shorter one would remove a worker whose agent is merely restarting. */

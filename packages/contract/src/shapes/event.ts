@@ -3,7 +3,7 @@
  * and how it ended. The routes for events and for the timeline share it.
  */
 import { z } from "zod";
-import { named } from "../schema.js";
+import { named } from "../schema.ts";
 
 export const event = named("Event", () =>
   z.object({

@@ -4,10 +4,10 @@
  * regions run each app. An app's `class` in a region is `serving` if it has a started machine there, or else `standby`.
  */
 import { z } from "zod";
-import { named } from "../schema.js";
-import { machineDescription } from "./health.js";
-import { result } from "./placement.js";
-import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from "./values.js";
+import { named } from "../schema.ts";
+import { machineDescription } from "./health.ts";
+import { result } from "./placement.ts";
+import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from "./values.ts";
 
 /** A router's explanation, which includes each region's explanation. */
 export const explanation = named("Explanation", () => {

@@ -6,8 +6,8 @@
 import { STATUSES } from "@patina/endpoints";
 import { SEVERITIES } from "@patina/health";
 import { z } from "zod";
-import { lazy, named } from "../schema.js";
-import { NEWER, strings } from "./values.js";
+import { lazy, named } from "../schema.ts";
+import { NEWER, strings } from "./values.ts";
 
 export const severity = named("Severity", () => z.enum(SEVERITIES).describe("A problem makes `patina status` fail."));
 

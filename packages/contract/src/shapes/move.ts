@@ -10,9 +10,9 @@
  * A further step, `stay`, only updates a note, for example to mark the move as finished.
  */
 import { z } from "zod";
-import { lazy, named } from "../schema.js";
-import { moveNote, moveNoteFields } from "./placement.js";
-import { NEWER, row } from "./values.js";
+import { lazy, named } from "../schema.ts";
+import { moveNote, moveNoteFields } from "./placement.ts";
+import { NEWER, row } from "./values.ts";
 
 export const MOVED_TABLE = "machines";
 

@@ -8,8 +8,8 @@
  */
 import { type Endpoint, ENDPOINT_FIELDS, type Field, type FieldKinds } from "@patina/endpoints";
 import { z } from "zod";
-import { named } from "../schema.js";
-import { missingRegion, placementClass, row, strings } from "./values.js";
+import { named } from "../schema.ts";
+import { missingRegion, placementClass, row, strings } from "./values.ts";
 
 /**
  * A reason that keeps all of a worker's machines out of endpoint lists. `Bar` is its released name in the OpenAPI

@@ -4,8 +4,8 @@
  * rows, and then `eoq` (end of query). A live query continues with a line for each change.
  */
 import { z } from "zod";
-import { lazy, named } from "../schema.js";
-import { missingRegion, row, strings } from "./values.js";
+import { lazy, named } from "../schema.ts";
+import { missingRegion, row, strings } from "./values.ts";
 
 export const statement = lazy(() =>
   z.union([

@@ -3,7 +3,7 @@
  * Each is a function that builds its schema on first use, to save memory.
  */
 import { z } from "zod";
-import { lazy, named } from "../schema.js";
+import { lazy, named } from "../schema.ts";
 
 /** The description of a field that older agents do not send, so that clients cannot rely on it during an upgrade. */
 export const NEWER = "Missing from agents of an earlier release.";

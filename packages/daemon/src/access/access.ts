@@ -32,16 +32,16 @@ import {
   systemNow,
 } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
-import type { AgentDriver } from "../agent-driver.js";
-import type { DaemonConfig } from "../config/config.js";
-import { awaitingTurnError } from "../restore-turns.js";
-import { AuthoritiesWatch } from "./authorities-watch.js";
-import { ExpiryWatch } from "./expiry-watch.js";
-import { JoinTokens } from "./join-tokens.js";
-import { MemberIdentity } from "./member-identity.js";
-import { Revocations } from "./revocations.js";
-import { Tokens } from "./tokens.js";
-import { otherPortCheck, ownHostNames } from "./own-addresses.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import type { DaemonConfig } from "../config/config.ts";
+import { awaitingTurnError } from "../restore-turns.ts";
+import { AuthoritiesWatch } from "./authorities-watch.ts";
+import { ExpiryWatch } from "./expiry-watch.ts";
+import { JoinTokens } from "./join-tokens.ts";
+import { MemberIdentity } from "./member-identity.ts";
+import { Revocations } from "./revocations.ts";
+import { Tokens } from "./tokens.ts";
+import { otherPortCheck, ownHostNames } from "./own-addresses.ts";
 
 /** How often the table of tokens is polled. Polling finds revocations that arrived without a `changed` event. */
 const CHECK_EVERY_SECONDS = 2;

@@ -25,9 +25,9 @@ import {
   type ReplicatedDatabase,
 } from "@patina/database";
 import { newSeed, systemNow } from "@patina/system";
-import type { JoinTokens } from "./join-tokens.js";
-import type { Tokens } from "./tokens.js";
-import { expiringInUse, isWorthRecording, tokenValidity, useKey, type UseRecord } from "./use-records.js";
+import type { JoinTokens } from "./join-tokens.ts";
+import type { Tokens } from "./tokens.ts";
+import { expiringInUse, isWorthRecording, tokenValidity, useKey, type UseRecord } from "./use-records.ts";
 
 /** Two kinds of record in the table of tokens. One notes a credential's use, and the other a postponed expiry. */
 const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;

@@ -14,8 +14,8 @@ import {
   recordsById,
   type ReplicatedDatabase,
 } from "@patina/database";
-import { extensionFor, type WantedExtension } from "./extending.js";
-import { extensionDeletions, extensionRows, readExtension } from "./token-rows.js";
+import { extensionFor, type WantedExtension } from "./extending.ts";
+import { extensionDeletions, extensionRows, readExtension } from "./token-rows.ts";
 
 const JOIN = ACCESS_RECORDS.joinToken;
 /**

@@ -12,7 +12,7 @@ import { Issuer } from "@patina/security/testing";
 import { newNodeId } from "@patina/system";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { eventually, WholeAgent } from "../testing/whole-agent.js";
+import { eventually, WholeAgent } from "../testing/whole-agent.ts";
 
 const hosts = ["127.0.0.1"];
 const issuer = new Issuer(Date.now());

@@ -1,7 +1,7 @@
 /** The names for which a signed header is accepted. */
 import { expect, test } from "vitest";
-import { agentConfigSchema } from "../config/config.js";
-import { ownHostNames } from "./own-addresses.js";
+import { agentConfigSchema } from "../config/config.ts";
+import { ownHostNames } from "./own-addresses.ts";
 
 test.each([
   ["0.0.0.0:8080", "0.0.0.0", false],

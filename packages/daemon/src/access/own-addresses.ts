@@ -5,7 +5,7 @@
 import { hostname } from "node:os";
 import { nameIn } from "@patina/api";
 import { type Addressee, canonicalHost, portOfUrl, sharedNameOf } from "@patina/security";
-import type { DaemonConfig } from "../config/config.js";
+import type { DaemonConfig } from "../config/config.ts";
 
 /**
  * Returns a test of whether a signed request was meant for another server on this host. For example, this agent

@@ -8,7 +8,7 @@ import { AppError, type RowWrite } from "@patina/base";
 import { hostOf } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
-import { countRevocations, readRevocations, revocationRow } from "./token-rows.js";
+import { countRevocations, readRevocations, revocationRow } from "./token-rows.ts";
 
 /**
  * The most revocations that a cluster keeps. Only hosts, certificates and operators' tokens need a revocation; other

@@ -7,7 +7,7 @@
  */
 import { hashOf } from "@patina/api";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { Revocations } from "./revocations.js";
+import type { Revocations } from "./revocations.ts";
 
 export function revokedDigest(revocations: Pick<Revocations, "hostsOf">, region: string): string {
   return hashOf(JSON.stringify([revocations.hostsOf(region), revocations.hostsOf(GLOBAL_CLUSTER)])).slice(0, 16);

@@ -15,8 +15,8 @@ import {
   type TokenRules,
 } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
-import { SIGNING_HINT } from "./extending.js";
-import { originRow } from "./token-rows.js";
+import { SIGNING_HINT } from "./extending.ts";
+import { originRow } from "./token-rows.ts";
 
 /**
  * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most

@@ -5,10 +5,10 @@ import type { RowWrite } from "@patina/base";
 import { certificateId, extensionOf, type KeyPair, nodeOfKey, signGrant } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { afterAll, expect, test } from "vitest";
-import { WholeAgent } from "../testing/whole-agent.js";
-import { JoinTokens } from "./join-tokens.js";
-import { Revocations } from "./revocations.js";
-import { Tokens } from "./tokens.js";
+import { WholeAgent } from "../testing/whole-agent.ts";
+import { JoinTokens } from "./join-tokens.ts";
+import { Revocations } from "./revocations.ts";
+import { Tokens } from "./tokens.ts";
 
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
 const NOW = 1_800_000_000_000;

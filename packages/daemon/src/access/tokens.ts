@@ -22,10 +22,10 @@ import { clusterFlag } from "@patina/health";
 import { verifyGrant, tokenId as credentialIdOf } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
-import type { Revocations } from "./revocations.js";
-import { extensionFor, type WantedExtension } from "./extending.js";
-import { extensionRows, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
-import { limitIssuers, transferRow } from "./token-issuers.js";
+import type { Revocations } from "./revocations.ts";
+import { extensionFor, type WantedExtension } from "./extending.ts";
+import { extensionRows, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.ts";
+import { limitIssuers, transferRow } from "./token-issuers.ts";
 
 /**
  * How long tokens stay cached, even if their table does not change. A token's signatures are verified again when the

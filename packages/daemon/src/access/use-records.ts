@@ -7,7 +7,7 @@
  */
 import { countsAsUse, type ExpiringCredential, isNearExpiry, type ValidityPeriod, type TokenRules } from "@patina/api";
 import { type ACCESS_RECORDS, type DetailsOf } from "@patina/database";
-import type { Tokens } from "./tokens.js";
+import type { Tokens } from "./tokens.ts";
 
 /** Says that a credential, which is valid from `fromMs` to `endMs`, was used at the time `at`. */
 export type UseRecord = DetailsOf<typeof ACCESS_RECORDS.use>;

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { agentConfigSchema } from "./config.js";
-import { loadConfig } from "./config-file.js";
+import { agentConfigSchema } from "./config.ts";
+import { loadConfig } from "./config-file.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-config-"));
 afterAll(() => rmSync(dir, { recursive: true }));

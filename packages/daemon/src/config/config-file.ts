@@ -9,8 +9,8 @@ import { AppError, messageOf } from "@patina/base";
 import { readTextFile } from "@patina/system";
 import { parse, TomlError } from "smol-toml";
 import type { z } from "zod";
-import { describeIssue, type TomlFile } from "./config-problems.js";
-import { merged, setAtPath, type Tree } from "./config-tree.js";
+import { describeIssue, type TomlFile } from "./config-problems.ts";
+import { merged, setAtPath, type Tree } from "./config-tree.ts";
 
 const ENV_PREFIX = "PATINA__";
 

@@ -4,7 +4,7 @@
  * optional local file have been merged, so the file and the line have to be found again.
  */
 import type { z } from "zod";
-import { hasPath, type Tree } from "./config-tree.js";
+import { hasPath, type Tree } from "./config-tree.ts";
 
 export interface TomlFile {
   readonly path: string;

@@ -5,7 +5,7 @@
 import { defaultEndpointRules } from "@patina/endpoints";
 import { checkpointConfigSchema } from "@patina/backup";
 import { z } from "zod";
-import { apiSection, gossipSection } from "./network-sections.js";
+import { apiSection, gossipSection } from "./network-sections.ts";
 
 /** A fixed token, written in the configuration, that admits clients to one listener. */
 export const listenerTokenSchema = z

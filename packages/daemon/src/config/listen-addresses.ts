@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6 } from "node:net";
 import { listenError, parseAddress, tryParseAddress } from "@patina/system";
-import { agentConfigSchema, type DaemonConfig } from "./config.js";
+import { agentConfigSchema, type DaemonConfig } from "./config.ts";
 
 type KeyedAddress = readonly [key: string, address: string];
 

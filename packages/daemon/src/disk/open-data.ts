@@ -19,8 +19,8 @@ import type { Security } from "@patina/security";
 import { generationIn, type ReplicatedDatabase } from "@patina/database";
 import { type CleanupStack, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import type { DaemonConfig } from "../config/config.js";
-import { askGeneration } from "../io/generation-question.js";
+import type { DaemonConfig } from "../config/config.ts";
+import { askGeneration } from "../io/generation-question.ts";
 
 interface OpenedData {
   /** Tracks which object store holds the cluster's checkpoints. Undefined if none is configured. */

@@ -24,8 +24,8 @@ import {
 } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import type { AgentDriver } from "../agent-driver.js";
-import { RunningTotals } from "./running-totals.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import { RunningTotals } from "./running-totals.ts";
 
 /**
  * How long an action waits for its event to be written. An agent that has restarted without peers defers its writes;

@@ -1,7 +1,7 @@
 /** Adopts the revocations that another cluster reports, and records in the event log who has reported them. */
 import type { Actor, EventsPort } from "@patina/api";
 import { hostId } from "@patina/security";
-import type { Access } from "../access/access.js";
+import type { Access } from "../access/access.ts";
 
 /** Clusters exchange their whole lists, so only new hosts are recorded. Throws like `Access.learnRevoked`. */
 export async function learnRevokedHosts(

@@ -7,7 +7,7 @@ import { messageOf } from "@patina/base";
 import { type Outage, OutageRateLimit, outageWrites, type OutageObservation } from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/database";
 import { everySecondsWithoutOverlap, newDbId } from "@patina/system";
-import type { Daemon } from "../daemon.js";
+import type { Daemon } from "../daemon.ts";
 
 /** The interval between checks. Workers or regions that fail within one interval are noticed together. */
 const CHECK_EVERY_SECONDS = 2;

@@ -1,7 +1,7 @@
 /** Which writes are recorded in the event log. */
 import type { ChangedRow } from "@patina/base";
 import { expect, test } from "vitest";
-import { LARGE_DELETION_ROWS, LAST_ROWS_OF_APP, WriteAudit } from "./write-audit.js";
+import { LARGE_DELETION_ROWS, LAST_ROWS_OF_APP, WriteAudit } from "./write-audit.ts";
 
 const rows = (count: number, app: string | undefined, kind: ChangedRow["kind"] = "delete"): ChangedRow[] =>
   Array.from({ length: count }, (_, n) => ({ table: "machines", key: [n], kind, appBefore: app, app: undefined }));

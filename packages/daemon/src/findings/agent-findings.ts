@@ -6,11 +6,11 @@
 import { originNode, usableApi } from "@patina/base";
 import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/backup";
 import { systemNow } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
-import type { DaemonConfig } from "../config/config.js";
-import { datagramFault, stalledFault } from "./lag.js";
-import { connectivityOf } from "./connectivity.js";
-import { ReportedFindings, type ReportedFindingsOptions } from "./reported-findings.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import type { DaemonConfig } from "../config/config.ts";
+import { datagramFault, stalledFault } from "./lag.ts";
+import { connectivityOf } from "./connectivity.ts";
+import { ReportedFindings, type ReportedFindingsOptions } from "./reported-findings.ts";
 
 /** Overload is reported only after this time, because an agent is briefly busy while it catches up after its start. */
 const OVERLOADED_AFTER_SECONDS = 30;

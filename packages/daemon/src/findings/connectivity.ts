@@ -4,8 +4,8 @@
  */
 import type { NodeId } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
-import type { Connectivity } from "./lag.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import type { Connectivity } from "./lag.ts";
 
 export function connectivityOf(
   driver: Pick<AgentDriver, "agent" | "turns" | "replica" | "wasLastDialAccepted" | "membership" | "database">,

@@ -2,7 +2,7 @@
 import { FRESH } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import { expect, test } from "vitest";
-import { datagramFault, stalledFault, type Connectivity, whyStartRejected } from "./lag.js";
+import { datagramFault, stalledFault, type Connectivity, whyStartRejected } from "./lag.ts";
 
 const member = (nodeId: string, state: Member["state"] = "alive"): Member => {
   return { nodeId, boot: 1, incarnation: 0, state, address: `${nodeId}.internal:1`, meta: { api: "" } };

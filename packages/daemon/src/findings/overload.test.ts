@@ -1,8 +1,8 @@
 /** A real agent whose timers are late says so. */
 import { defaultAgentConfig } from "@patina/replication";
 import { afterEach, expect, test, vi } from "vitest";
-import { Region } from "../testing/region.js";
-import { watchFindings } from "./agent-findings.js";
+import { Region } from "../testing/region.ts";
+import { watchFindings } from "./agent-findings.ts";
 
 let region: Region;
 afterEach(async () => region.close());

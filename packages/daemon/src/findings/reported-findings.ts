@@ -8,7 +8,7 @@ import type { FindingName } from "@patina/health";
 import type { Member } from "@patina/membership";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { SharedAddress } from "./shared-address.js";
+import { SharedAddress } from "./shared-address.ts";
 
 /** Checks for one finding. Returns its message, or undefined if the problem does not exist. */
 export type FindingText = () => string | undefined;

@@ -1,7 +1,7 @@
 /** When another member with this agent's address counts as running. */
 import type { Member } from "@patina/membership";
 import { expect, test } from "vitest";
-import { SharedAddress } from "./shared-address.js";
+import { SharedAddress } from "./shared-address.ts";
 
 const HERE = "worker-1:7946";
 const member = (more: Partial<Member>): Member => {

@@ -3,7 +3,7 @@
  * them. If replication stalls, this tells a closed port from a network path that passes only small packets.
  */
 import type { Socket } from "node:net";
-import { CONNECTIONS_MAX } from "./gossip-server.js";
+import { CONNECTIONS_MAX } from "./gossip-server.ts";
 
 /** This timeout can be short, because the other host's kernel accepts a TCP connection however busy that host is. */
 const CONNECT_TIMEOUT_MS = 3000;

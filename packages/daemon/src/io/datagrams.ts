@@ -8,7 +8,7 @@ import { isIPv6 } from "node:net";
 import type { Keyring } from "@patina/security";
 import { Sealer, type SealerOptions } from "@patina/security/sealer";
 import { tryParseAddress, listenError, parseAddress, systemNow, unmapped } from "@patina/system";
-import { DnsCache } from "./dns-cache.js";
+import { DnsCache } from "./dns-cache.ts";
 
 export interface DatagramEvents {
   readonly onDatagram: (from: string, bytes: Uint8Array) => void;

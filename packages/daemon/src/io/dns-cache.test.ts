@@ -1,7 +1,7 @@
 /** The cache while the DNS answers, is slow, or is down. */
 import { beforeEach, expect, test } from "vitest";
-import { DnsCache } from "./dns-cache.js";
-import type { Family } from "./dns-lookup.js";
+import { DnsCache } from "./dns-cache.ts";
+import type { Family } from "./dns-lookup.ts";
 
 let nowMs: number;
 let asked: { host: string; answer: (...addresses: string[]) => void }[];

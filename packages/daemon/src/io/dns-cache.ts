@@ -9,7 +9,7 @@
  * addresses until the member has sent a datagram from one.
  */
 import { isIP } from "node:net";
-import { type Family, lookUpAddresses } from "./dns-lookup.js";
+import { type Family, lookUpAddresses } from "./dns-lookup.ts";
 
 /** `done` gets at most one address of each family, and none when there is no answer. */
 export type Lookup = (host: string, family: Family, done: (...addresses: string[]) => void) => void;

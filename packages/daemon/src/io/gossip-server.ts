@@ -7,8 +7,8 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer, type Server as SecureServer } from "node:https";
 import type { ClusterId } from "@patina/base";
 import type { MemberTls } from "@patina/security";
-import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf, RESTORE_HEADER } from "./generation-question.js";
-import { TIME_HEADER } from "./time-question.js";
+import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf, RESTORE_HEADER } from "./generation-question.ts";
+import { TIME_HEADER } from "./time-question.ts";
 
 /**
  * This timeout is long, because a busy host may have dozens of handshakes to do, and a retry would only add to them.

@@ -1,7 +1,7 @@
 /** Steps run in order, give way to answers, and wait for work that has the database alone. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { InputQueue, untilDoneOrQueueFull } from "./input-queue.js";
+import { InputQueue, untilDoneOrQueueFull } from "./input-queue.ts";
 
 /** Only steps and `pass` move the clock. */
 function start(stepMs = 0) {

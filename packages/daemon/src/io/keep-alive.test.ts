@@ -1,6 +1,6 @@
 /** When a silent stream is pinged and closed. */
 import { expect, test } from "vitest";
-import { KeepAlive } from "./keep-alive.js";
+import { KeepAlive } from "./keep-alive.ts";
 
 const LIMITS = { silentUnits: 3, unansweredMax: 3, idlePingsPerUnit: 1 };
 

@@ -6,8 +6,8 @@ import { setImmediate } from "node:timers/promises";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { expect, onTestFinished, test } from "vitest";
-import { InputQueue } from "./input-queue.js";
-import { LogFlusher } from "./log-flusher.js";
+import { InputQueue } from "./input-queue.ts";
+import { LogFlusher } from "./log-flusher.ts";
 
 function start(flushedPath?: string) {
   const dir = mkdtempSync(join(tmpdir(), "flusher-"));

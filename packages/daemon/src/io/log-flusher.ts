@@ -5,7 +5,7 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import type { ReplicatedDatabase } from "@patina/database";
-import { type InputQueue, untilDoneOrQueueFull } from "./input-queue.js";
+import { type InputQueue, untilDoneOrQueueFull } from "./input-queue.ts";
 
 /** The database's side of a flush: it tells how far it has written, and is told how much of that is on disk. */
 type FlushableDatabase = Pick<ReplicatedDatabase, "writeCount" | "noteFlushed">;

@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { WebSocket } from "ws";
 import { everySeconds, type Stop } from "@patina/system";
-import { KeepAlive, type KeepAliveLimits } from "./keep-alive.js";
+import { KeepAlive, type KeepAliveLimits } from "./keep-alive.ts";
 
 export interface PingLimits extends KeepAliveLimits {
   /** Calls `tick` once per unit of time, until it is stopped. */

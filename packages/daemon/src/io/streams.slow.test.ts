@@ -9,7 +9,7 @@ import { parseCredentials, type Credentials } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { systemNow } from "@patina/system";
-import { End } from "../testing/stream-end.js";
+import { End } from "../testing/stream-end.ts";
 
 const idOf = (n: number): string => n.toString(16).padStart(32, "0");
 const [ALICE, BOB, CAROL] = [idOf(1), idOf(2), idOf(3)];

@@ -16,9 +16,9 @@ import { messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, type Peer, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
 import { listenError, parseAddress, unmapped } from "@patina/system";
-import { CONNECTIONS_MAX, createGossipServer, type GossipAnswers, HANDSHAKE_TIMEOUT_MS } from "./gossip-server.js";
-import { ConnectAttempts } from "./connect-attempts.js";
-import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.js";
+import { CONNECTIONS_MAX, createGossipServer, type GossipAnswers, HANDSHAKE_TIMEOUT_MS } from "./gossip-server.ts";
+import { ConnectAttempts } from "./connect-attempts.ts";
+import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.ts";
 
 /**
  * The limit is larger than any valid frame. A batch of changes stays far below it, unless it is one very large change.

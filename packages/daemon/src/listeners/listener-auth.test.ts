@@ -1,6 +1,6 @@
 /** The right of callers without a credential, for each way in which a listener can lie beside the API. */
 import { expect, test } from "vitest";
-import { anonymousRight } from "./listener-auth.js";
+import { anonymousRight } from "./listener-auth.ts";
 
 const LOCAL = { address: "127.0.0.1:80", anonymous: "operate" } as const;
 const PUBLIC = { address: "10.0.0.1:80", anonymous: "read" } as const;

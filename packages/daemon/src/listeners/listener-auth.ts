@@ -19,7 +19,7 @@ import {
 } from "@patina/api";
 import { AppError } from "@patina/base";
 import { tryParseAddress, isLoopback } from "@patina/system";
-import type { DaemonConfig } from "../config/config.js";
+import type { DaemonConfig } from "../config/config.ts";
 
 export interface ListenerAccess {
   /** `host:port`, or the absolute path of a Unix socket. */

@@ -6,8 +6,8 @@
 import { type Certificate, type Guard, openPort, type Protocol } from "@patina/api";
 import type { Credentials } from "@patina/security";
 import { type CleanupStack, listenError, parseAddress } from "@patina/system";
-import type { AccessParts } from "../access/access.js";
-import { type ListenerAccess, ListenerAuth } from "./listener-auth.js";
+import type { AccessParts } from "../access/access.ts";
+import { type ListenerAccess, ListenerAuth } from "./listener-auth.ts";
 
 export interface Listener extends ListenerAccess {
   /** The listener's name in errors and log lines, which is usually its configuration key. */

@@ -8,8 +8,8 @@ import { type BucketDocument, type IntegrityPort, PatinaClient, type RepairRepor
 import { AppError, isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Bucket, BucketRow } from "@patina/database";
-import type { AgentDriver } from "../agent-driver.js";
-import type { Maintenance } from "./maintenance.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import type { Maintenance } from "./maintenance.ts";
 
 /** The timeout is long, because the peer scans a whole table to read one bucket. */
 const BUCKET_TIMEOUT_MS = 60_000;

@@ -7,7 +7,7 @@ import { AppError, type SqlValue } from "@patina/base";
 import { defaultDatabaseLimits, ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test, vi } from "vitest";
-import type { Maintenance } from "./maintenance.js";
+import type { Maintenance } from "./maintenance.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/maintenance/maintenance.js")).href;

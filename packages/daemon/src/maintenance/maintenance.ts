@@ -9,8 +9,8 @@
  */
 import type { Bucket, ScrubFinding } from "@patina/database";
 import { type everySeconds, everySecondsWithoutOverlap, RpcWorker, type Stop } from "@patina/system";
-import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
-import { WalMonitor } from "./wal-monitor.js";
+import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.ts";
+import { WalMonitor } from "./wal-monitor.ts";
 
 /** The size above which the log file is truncated. It is far below the size at which the database rejects writes. */
 const WAL_LONG_BYTES = 256 << 20;

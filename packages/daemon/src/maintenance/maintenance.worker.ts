@@ -14,7 +14,7 @@ import { workerData } from "node:worker_threads";
 import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { serveRequests } from "@patina/system";
-import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
+import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.ts";
 
 const { path } = workerData as MaintenanceData;
 const db = new Database(path, { fileMustExist: true, timeout: 0 });

@@ -1,6 +1,6 @@
 /** Notes in shared memory reach the other side once, in order, and the newest survive an overflow. */
 import { expect, test } from "vitest";
-import { NoticeBoard } from "./notice-board.js";
+import { NoticeBoard } from "./notice-board.ts";
 
 const nodes = (from: number, count: number): string[] =>
   Array.from({ length: count }, (_, n) => String(from + n).padStart(32, "0"));

@@ -6,7 +6,7 @@ import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication"
 import type { ClusterId, NodeId } from "@patina/base";
 import type { Member, MembershipConfig, MembershipOptions } from "@patina/membership";
 import type { Keyring, SealerOptions } from "@patina/security";
-import type { WatchdogConfig } from "./watchdog.js";
+import type { WatchdogConfig } from "./watchdog.ts";
 
 /** The settings that the membership thread receives when it starts. */
 export interface MembershipThreadData {

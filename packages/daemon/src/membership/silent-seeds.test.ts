@@ -1,6 +1,6 @@
 /** Which seeds count as silent. */
 import { expect, test } from "vitest";
-import { SilentSeeds } from "./silent-seeds.js";
+import { SilentSeeds } from "./silent-seeds.ts";
 
 test("a seed is silent until a member sends from its address, unless it is this agent itself", () => {
   const addresses = new Map([

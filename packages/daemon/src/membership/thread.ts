@@ -9,9 +9,9 @@ import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication"
 import { AppError, type NodeId } from "@patina/base";
 import type { Keyring } from "@patina/security";
 import { everySeconds, type Stop } from "@patina/system";
-import type { BlackBox } from "./black-box.js";
-import { NoticeBoard } from "./notice-board.js";
-import type { FromMembership, MembershipStatus, MembershipThreadData, PostedStatus, ToMembership } from "./protocol.js";
+import type { BlackBox } from "./black-box.ts";
+import { NoticeBoard } from "./notice-board.ts";
+import type { FromMembership, MembershipStatus, MembershipThreadData, PostedStatus, ToMembership } from "./protocol.ts";
 
 const NEXT_BEAT_IN_MS = 1000;
 

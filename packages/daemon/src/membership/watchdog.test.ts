@@ -1,7 +1,7 @@
 /** When a silent main thread counts as blocked. */
 import { describe, expect, test } from "vitest";
-import { BlackBox } from "./black-box.js";
-import { Watchdog } from "./watchdog.js";
+import { BlackBox } from "./black-box.ts";
+import { Watchdog } from "./watchdog.ts";
 
 describe("the watchdog", () => {
   const config = { everyMs: 250, abortAfterMs: 2000 };

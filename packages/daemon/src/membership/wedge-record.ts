@@ -10,7 +10,7 @@ import { decodeFrame, defaultGossipConfig } from "@patina/gossip";
 import { messageOf } from "@patina/base";
 import { decodeKey } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
-import type { LastActivity } from "./black-box.js";
+import type { LastActivity } from "./black-box.ts";
 
 const RECORDS_KEPT = 8;
 const STACK_FRAMES_MAX = 64;

@@ -11,8 +11,8 @@ import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type * as Built from "../agent-driver.js";
-import { QUICK_ROUNDS } from "../testing/region.js";
+import type * as Built from "../agent-driver.ts";
+import { QUICK_ROUNDS } from "../testing/region.ts";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;

@@ -6,7 +6,7 @@ import { request } from "node:http";
 import { Rng, type SqlValue, valueToJson } from "@patina/base";
 import { Follower, RandomQueries, RandomTables, resultOf } from "@patina/queries/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { eventually, WholeAgent } from "../testing/whole-agent.js";
+import { eventually, WholeAgent } from "../testing/whole-agent.ts";
 
 /** `PATINA_PROOF=100 npm test -- proof/live-queries` follows 10,000 queries. */
 const SCHEMAS = Number(process.env["PATINA_PROOF"] ?? 1);

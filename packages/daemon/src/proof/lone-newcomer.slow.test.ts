@@ -1,7 +1,7 @@
 /** Real agents that are alone: a region of one forgets deletions, and a newcomer that has not reached its region does not. */
 import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { expectEverywhere, type Member, QUICK_ROUNDS, Region, write } from "../testing/region.js";
+import { expectEverywhere, type Member, QUICK_ROUNDS, Region, write } from "../testing/region.ts";
 
 const FORGETFUL: AgentConfig = {
   ...defaultAgentConfig,

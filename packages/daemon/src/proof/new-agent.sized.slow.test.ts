@@ -3,7 +3,7 @@ import { defaultAgentConfig } from "@patina/replication";
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.js";
+import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.ts";
 
 const ROWS = sized(1200, 12_000);
 const AT_ONCE = 100;

@@ -2,7 +2,7 @@
 import { defaultAgentConfig } from "@patina/replication";
 import { must } from "@patina/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.js";
+import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.ts";
 
 const VICTIM = 2;
 const twenty = Array.from({ length: 20 }, (_, n) => `at once ${n}`);

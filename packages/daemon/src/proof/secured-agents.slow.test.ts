@@ -24,9 +24,9 @@ import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import type * as Built from "../agent-driver.js";
-import { Streams } from "../io/streams.js";
-import { QUICK_ROUNDS } from "../testing/region.js";
+import type * as Built from "../agent-driver.ts";
+import { Streams } from "../io/streams.ts";
+import { QUICK_ROUNDS } from "../testing/region.ts";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { serveApi } from "@patina/api";
 import { Hono } from "hono";
 import { expect, onTestFinished, test } from "vitest";
-import { expectEverywhere, Region, write } from "../testing/region.js";
+import { expectEverywhere, Region, write } from "../testing/region.ts";
 
 const STALL_MS = 2700;
 const get = (path: string): string => `GET ${path} HTTP/1.1\r\nhost: localhost\r\n\r\n`;

@@ -2,7 +2,7 @@
 import { AppError, CURRENT_REPLICA, replicaStateOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { expect, test } from "vitest";
-import { readinessOf } from "./readiness.js";
+import { readinessOf } from "./readiness.ts";
 
 const owners = { self: { worker: "iad-1" } };
 let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };

@@ -8,8 +8,8 @@ import { type AppError, isUpFor, type ObstacleTo } from "@patina/base";
 import { adviceOf, runbookIn, severityOf } from "@patina/health";
 import type { ReplicatedDatabase } from "@patina/database";
 import { monotonicMs } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
-import type { ReportedFindings } from "../findings/reported-findings.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import type { ReportedFindings } from "../findings/reported-findings.ts";
 
 interface Driver extends Pick<AgentDriver, "replica" | "duplicateNodeError"> {
   readonly agent: Pick<AgentDriver["agent"], "isDiskUnconfirmed" | "members">;

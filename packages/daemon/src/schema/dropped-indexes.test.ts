@@ -1,7 +1,7 @@
 /** Which DROP INDEX a schema may have. */
 import { parseSchema } from "@patina/database";
 import { expect, test } from "vitest";
-import { withoutDroppedIndexes } from "./dropped-indexes.js";
+import { withoutDroppedIndexes } from "./dropped-indexes.ts";
 
 const TABLE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, note DEFAULT '; DROP INDEX IF EXISTS x;');\n";
 

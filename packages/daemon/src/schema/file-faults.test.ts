@@ -1,6 +1,6 @@
 /** What an agent reports for each way in which its schema files can differ from the schema in use. */
 import { expect, test } from "vitest";
-import { fileFaults, type SchemaInUse } from "./file-faults.js";
+import { fileFaults, type SchemaInUse } from "./file-faults.ts";
 
 const OWN = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, old TEXT);";
 const NARROWER = OWN.replace(", old TEXT", "");

@@ -8,7 +8,7 @@
  */
 import { remedyIn, shellWord, abbreviatedList } from "@patina/health";
 import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/database";
-import type { FilesNow } from "./schema-files.js";
+import type { FilesNow } from "./schema-files.ts";
 
 const TABLES_NAMED_MAX = 8;
 /**

@@ -5,8 +5,8 @@
  */
 import { asAppError } from "@patina/base";
 import { parseSchema } from "@patina/database";
-import { readSchema } from "../program.js";
-import { withoutDroppedIndexes } from "./dropped-indexes.js";
+import { readSchema } from "../program.ts";
+import { withoutDroppedIndexes } from "./dropped-indexes.ts";
 
 /** The current content of the schema files. Exactly one of `sql` and `error` is set. */
 export interface FilesNow {

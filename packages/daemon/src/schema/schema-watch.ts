@@ -7,8 +7,8 @@ import { type ChangedRow, originNode } from "@patina/base";
 import { type SchemaVersion, SCHEMAS_TABLE_NAME, type ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { type FileFaults, fileFaults } from "./file-faults.js";
-import type { SchemaFiles } from "./schema-files.js";
+import { type FileFaults, fileFaults } from "./file-faults.ts";
+import type { SchemaFiles } from "./schema-files.ts";
 
 const READ_FILES_EVERY_MS = 2500;
 

@@ -7,7 +7,7 @@ import { formatKeyring, type KeyPair, newKeyring, readSecurity, type SecurityPat
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import type { Logger } from "@patina/telemetry";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { SecurityWatch } from "./security-watch.js";
+import { SecurityWatch } from "./security-watch.ts";
 
 const NODE = "0a".repeat(16);
 const WALL = 1_800_000_000_000;

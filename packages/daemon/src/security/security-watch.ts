@@ -21,8 +21,8 @@ import {
 } from "@patina/security";
 import { everySecondsWithoutOverlap, type Stop } from "@patina/system";
 import type { Logger, SecurityStatus } from "@patina/telemetry";
-import { earlyCaExpiryText, urgentExpiryText } from "./expiry-findings.js";
-import { ExpiryLog } from "./expiry-log.js";
+import { earlyCaExpiryText, urgentExpiryText } from "./expiry-findings.ts";
+import { ExpiryLog } from "./expiry-log.ts";
 
 export interface SecurityWatchOptions {
   readonly paths: SecurityPaths;

@@ -13,7 +13,7 @@ import { AppError, asAppError, messageOf, must } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
 import { canonicalHost, hostNamesOf, judgeCertificate, type KeyPair, ParsedCertificate } from "@patina/security";
 import { forFirstRequest, systemNow } from "@patina/system";
-import { signerUrls } from "./enrolled-files.js";
+import { signerUrls } from "./enrolled-files.ts";
 
 /** The timeout of a whole call, after which the signer counts as unreachable. */
 const TIMEOUT_MS = 15_000;

@@ -7,9 +7,9 @@ import { AppError, must } from "@patina/base";
 import { readSecurity, type Role, type Security, type SecurityPaths } from "@patina/security";
 import { isLoopback, parseAddress, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { type AgentDriver } from "../agent-driver.js";
-import type { DaemonConfig } from "../config/config.js";
-import { SecurityWatch } from "./security-watch.js";
+import { type AgentDriver } from "../agent-driver.ts";
+import type { DaemonConfig } from "../config/config.ts";
+import { SecurityWatch } from "./security-watch.ts";
 
 /** The paths of the security files; undefined for plaintext. */
 function securityPathsOf({ gossip }: DaemonConfig): SecurityPaths | undefined {

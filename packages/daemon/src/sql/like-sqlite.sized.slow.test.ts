@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { newSeeds, sized } from "@patina/base/testing";
 import { onTestFinished, test } from "vitest";
-import { expectLikeSqlite } from "../testing/like-sqlite/rounds.js";
-import { SCHEMA } from "../testing/like-sqlite/schema.js";
-import { Libraries, listenerOf } from "../testing/like-sqlite/subjects.js";
-import { WholeAgent } from "../testing/whole-agent.js";
+import { expectLikeSqlite } from "../testing/like-sqlite/rounds.ts";
+import { SCHEMA } from "../testing/like-sqlite/schema.ts";
+import { Libraries, listenerOf } from "../testing/like-sqlite/subjects.ts";
+import { WholeAgent } from "../testing/whole-agent.ts";
 
 const PATIENT = { timeout: 1_800_000 };
 

@@ -1,6 +1,6 @@
 /** The memory that users' SQL gets on machines of several sizes. */
 import { expect, test } from "vitest";
-import { sqlLimits } from "./sql-limits.js";
+import { sqlLimits } from "./sql-limits.ts";
 
 test.each([
   [512, undefined, [128, 128, 128, 32]],

@@ -5,7 +5,7 @@
  */
 import { totalmem } from "node:os";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
-import type { DaemonConfig } from "../config/config.js";
+import type { DaemonConfig } from "../config/config.ts";
 
 /** The largest share of the host's or container's memory that one process may use, unless `query.memory_mib` is set. */
 const MEMORY_SHARE = 1 / 4;

@@ -15,8 +15,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
 import type { Requester, ReaderPool, RunTrial } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
-import { commitDeadline } from "./commit-deadline.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import { commitDeadline } from "./commit-deadline.ts";
 
 /**
  * After a rehearsal that took more than `LONG_MS`, the next one waits for this share of its duration, so that

@@ -9,7 +9,7 @@ import { freePorts } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, vi } from "vitest";
-import type * as Built from "../agent-driver.js";
+import type * as Built from "../agent-driver.ts";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;

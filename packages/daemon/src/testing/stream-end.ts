@@ -1,7 +1,7 @@
 /** One end of streams on a real socket, with a log of its events. */
 import type { Credentials } from "@patina/security";
-import type { PingLimits } from "../io/stream-pinger.js";
-import { Streams } from "../io/streams.js";
+import type { PingLimits } from "../io/stream-pinger.ts";
+import { Streams } from "../io/streams.ts";
 
 export class End {
   static readonly #open: End[] = [];

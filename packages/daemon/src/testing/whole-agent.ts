@@ -8,9 +8,9 @@ import { freePorts, Issuer } from "@patina/security/testing";
 import { newKey, newNodeId } from "@patina/system";
 import { Hono } from "hono";
 import { expect, vi } from "vitest";
-import { agentConfigSchema, type DaemonConfig } from "../config/config.js";
-import type * as Built from "../daemon.js";
-import { type Feature, sectionsOf } from "../feature.js";
+import { agentConfigSchema, type DaemonConfig } from "../config/config.ts";
+import type * as Built from "../daemon.ts";
+import { type Feature, sectionsOf } from "../feature.ts";
 
 /** The built file, since it starts threads and processes from built files. */
 const { Daemon } = (await import(new URL("../../dist/daemon.js", import.meta.url).href)) as typeof Built;

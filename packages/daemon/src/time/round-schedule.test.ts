@@ -1,6 +1,6 @@
 /** How often an agent asks for the time. Each round costs up to four TLS handshakes. */
 import { expect, test } from "vitest";
-import { RoundSchedule } from "./round-schedule.js";
+import { RoundSchedule } from "./round-schedule.ts";
 
 test.each([
   ["nobody has confirmed the time", false, undefined],

@@ -13,11 +13,11 @@ import { type AppError, type ClockFault, isUpFor, type Now, Rng, TrustedClock } 
 import type { DataDir } from "@patina/data-dir";
 import { type Credentials, MemberTls } from "@patina/security";
 import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
-import { askTime, timeHeaderOf } from "../io/time-question.js";
-import { RoundSchedule } from "./round-schedule.js";
-import { isStartNumberAhead, resetStartNumber } from "./start-number.js";
-import { raiseLimitToStoreTime, removeLimitIfOnlyMember, setInitialLimit } from "./timestamp-limit.js";
+import type { AgentDriver } from "../agent-driver.ts";
+import { askTime, timeHeaderOf } from "../io/time-question.ts";
+import { RoundSchedule } from "./round-schedule.ts";
+import { isStartNumberAhead, resetStartNumber } from "./start-number.ts";
+import { raiseLimitToStoreTime, removeLimitIfOnlyMember, setInitialLimit } from "./timestamp-limit.ts";
 
 export interface RunningParts {
   readonly driver: AgentDriver;

@@ -5,7 +5,7 @@
  */
 import { hlcToMs, type Now, type TrustedClock } from "@patina/base";
 import { hostNow, systemNow } from "@patina/system";
-import type { AgentDriver } from "../agent-driver.js";
+import type { AgentDriver } from "../agent-driver.ts";
 
 /** How far the limit lies after the last known time. The margin is large enough not to affect an ordinary restart. */
 const UNCONFIRMED_ADVANCE_MS = 30_000;

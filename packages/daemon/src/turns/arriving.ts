@@ -16,9 +16,9 @@ import { isUpFor } from "@patina/base";
 import { NO_WORKER } from "@patina/endpoints";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
-import { PeerPolls } from "./peer-polls.js";
-import { missingSinceMs, type Note } from "./switching-note.js";
-import { DECIDE_EVERY_MS, membersAmong, type Presumed, type TurnContext } from "./turn-context.js";
+import { PeerPolls } from "./peer-polls.ts";
+import { missingSinceMs, type Note } from "./switching-note.ts";
+import { DECIDE_EVERY_MS, membersAmong, type Presumed, type TurnContext } from "./turn-context.ts";
 
 /** Each decision goes through all members, so an agent of a larger cluster decides less often. */
 const SEVERAL_LINES_DECIDE_EVERY_MS = 400;

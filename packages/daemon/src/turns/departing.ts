@@ -19,10 +19,10 @@ import {
 import { AppError, asAppError, rendezvous } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
-import { savePeers } from "../peer-saving.js";
-import { PeerPolls, SURVEYED_MAX } from "./peer-polls.js";
-import { writeNote } from "./switching-note.js";
-import { DECIDE_EVERY_MS, membersAmong, type Presumed, type TurnContext } from "./turn-context.js";
+import { savePeers } from "../peer-saving.ts";
+import { PeerPolls, SURVEYED_MAX } from "./peer-polls.ts";
+import { writeNote } from "./switching-note.ts";
+import { DECIDE_EVERY_MS, membersAmong, type Presumed, type TurnContext } from "./turn-context.ts";
 
 const BLOCKED_DECIDES_EVERY_MS = 250;
 /** An agent exits only within this time of finding that it could start again. */

@@ -6,8 +6,8 @@ import { isOutage, isOutOfLine, isOverdue, judgeHearsay, type Obstacle, retryPau
 import { asAppError, isUpFor, rendezvous } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
-import { PeerPolls, SURVEYED_MAX } from "./peer-polls.js";
-import { causeWithRemedy, type Presumed, type TurnContext } from "./turn-context.js";
+import { PeerPolls, SURVEYED_MAX } from "./peer-polls.ts";
+import { causeWithRemedy, type Presumed, type TurnContext } from "./turn-context.ts";
 
 /** How long a peer's word keeps the agent looking. A peer that takes part in the turns repeats it every second. */
 const RUMOUR_MS = 10_000;

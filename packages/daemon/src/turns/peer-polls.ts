@@ -4,8 +4,8 @@ import { isOverdue, sighted, type Sighting, type Sightings } from "@patina/backu
 import type { ClusterId } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { monotonicMs } from "@patina/system";
-import { askProgress } from "../io/generation-question.js";
-import type { TurnContext } from "./turn-context.js";
+import { askProgress } from "../io/generation-question.ts";
+import type { TurnContext } from "./turn-context.ts";
 
 const PAUSE_MS = {
   /** The next turn waits for a peer that is restarting, and a closed port is cheap to try. */

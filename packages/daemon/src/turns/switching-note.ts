@@ -5,7 +5,7 @@ import { type PendingSwitch, type Sighting, type Sightings, stands } from "@pati
 import { NO_WORKER } from "@patina/endpoints";
 import { removeDurably, systemNow, writeDurably } from "@patina/system";
 import { z } from "zod";
-import type { TurnContext } from "./turn-context.js";
+import type { TurnContext } from "./turn-context.ts";
 
 const noteSchema = z.object({
   generation: z.number(),

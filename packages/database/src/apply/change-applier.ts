@@ -9,16 +9,16 @@
  * which it can be retried. A row "wins" if its timestamp is later than that of the local row with the same key.
  */
 import { type Change, type ChangedRow, type HlcClock, messageOf, type OwnershipConflict } from "@patina/base";
-import type { ChangeLog } from "../log/change-log.js";
-import type { Digest } from "../log/digest.js";
-import type { GenerationFence } from "../log/generation-fence.js";
-import type { Quarantine } from "../log/quarantine.js";
-import { decodeBody } from "../rows/body-codec.js";
-import { decodeKey } from "../rows/row-codec.js";
-import type { Transactions } from "../sqlite/transactions.js";
-import type { RowMergerParts } from "./competing-rows.js";
-import { RowMerger } from "./row-merger.js";
-import type { MergedRow } from "./winner-writer.js";
+import type { ChangeLog } from "../log/change-log.ts";
+import type { Digest } from "../log/digest.ts";
+import type { GenerationFence } from "../log/generation-fence.ts";
+import type { Quarantine } from "../log/quarantine.ts";
+import { decodeBody } from "../rows/body-codec.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import type { Transactions } from "../sqlite/transactions.ts";
+import type { RowMergerParts } from "./competing-rows.ts";
+import { RowMerger } from "./row-merger.ts";
+import type { MergedRow } from "./winner-writer.ts";
 
 export interface ChangeApplierParts extends RowMergerParts {
   readonly transactions: Transactions;

@@ -5,17 +5,17 @@
  */
 import { type Change, MalformedError, type SqlValue, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Origins } from "../log/origins.js";
-import type { Owners } from "../owners/ownership.js";
-import type { DroppedNames } from "../rows/dropped-names.js";
-import type { RowChange } from "../rows/body-codec.js";
-import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { type DecodedState, decodeState, NO_TABLE } from "../rows/state-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import { otherSpellingOf, type StoredRow, type TableRows } from "../rows/rows.js";
-import { readTombstone, type Tombstone } from "../rows/tombstones.js";
-import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.js";
-import type { DatabaseLimits } from "../sqlite/limits.js";
+import type { Origins } from "../log/origins.ts";
+import type { Owners } from "../owners/ownership.ts";
+import type { DroppedNames } from "../rows/dropped-names.ts";
+import type { RowChange } from "../rows/body-codec.ts";
+import { decodeKey, encodeKey } from "../rows/row-codec.ts";
+import { type DecodedState, decodeState, NO_TABLE } from "../rows/state-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import { otherSpellingOf, type StoredRow, type TableRows } from "../rows/rows.ts";
+import { readTombstone, type Tombstone } from "../rows/tombstones.ts";
+import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.ts";
+import type { DatabaseLimits } from "../sqlite/limits.ts";
 
 export interface RowMergerParts {
   readonly db: Database;

@@ -7,8 +7,8 @@
  * from the clone, the hash that the replica computes for 8 differs from the one that 8 carries.
  */
 import type { Change } from "@patina/base";
-import { nextLink } from "../log/hash-chain.js";
-import type { Origins } from "../log/origins.js";
+import { nextLink } from "../log/hash-chain.ts";
+import type { Origins } from "../log/origins.ts";
 
 /** Checks the change against its origin's link, and stores it as the new link unless a later version is known. */
 export function advanceHashChain(origins: Origins, change: Change): "intact" | "forked" | "unchecked" {

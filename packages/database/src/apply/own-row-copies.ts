@@ -2,9 +2,9 @@
  * Saves a copy of this host's row before a replicated change replaces it. Another node may delete or overwrite the row
  * by mistake, for example by removing a host that still runs. The copy lets this host write the row again.
  */
-import { keepCopyIfOwn } from "../rows/kept-rows.js";
-import type { TableRows } from "../rows/rows.js";
-import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.js";
+import { keepCopyIfOwn } from "../rows/kept-rows.ts";
+import type { TableRows } from "../rows/rows.ts";
+import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.ts";
 
 /** Saves `local`, the row that `incoming` is about to replace, if the row's owner column names this host. */
 export function saveCopyIfOwn(parts: RowMergerParts, table: TableRows, incoming: IncomingRow, local: LocalRow): void {

@@ -6,9 +6,9 @@
  * digests with a member that has anything in quarantine, so they would not notice if its rows diverged.
  */
 import type { Database } from "@patina/sqlite";
-import type { Origins } from "../log/origins.js";
-import type { Quarantine, QuarantineCursor } from "../log/quarantine.js";
-import type { SupersededRows } from "../log/superseded-rows.js";
+import type { Origins } from "../log/origins.ts";
+import type { Quarantine, QuarantineCursor } from "../log/quarantine.ts";
+import type { SupersededRows } from "../log/superseded-rows.ts";
 
 export interface QuarantineSweepParts {
   readonly db: Database;

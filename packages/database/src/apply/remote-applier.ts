@@ -16,8 +16,8 @@ import {
   type OriginId,
   Ranges,
 } from "@patina/base";
-import { ChangeApplier, type ChangeApplierParts, type Effects } from "./change-applier.js";
-import { advanceHashChain } from "./fork-check.js";
+import { ChangeApplier, type ChangeApplierParts, type Effects } from "./change-applier.ts";
+import { advanceHashChain } from "./fork-check.ts";
 
 const NO_TIMESTAMP = 0n;
 

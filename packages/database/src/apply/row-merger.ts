@@ -7,10 +7,10 @@
  * 4. Write the incoming state if it has won.
  */
 import type { Change, OwnershipConflict, Stamp } from "@patina/base";
-import { resolve, type RowState } from "../owners/resolve.js";
-import type { RowChange } from "../rows/body-codec.js";
-import { compareStates, hasOtherSpellings } from "../rows/key-spellings.js";
-import { rowHash } from "../rows/row-codec.js";
+import { resolve, type RowState } from "../owners/resolve.ts";
+import type { RowChange } from "../rows/body-codec.ts";
+import { compareStates, hasOtherSpellings } from "../rows/key-spellings.ts";
+import { rowHash } from "../rows/row-codec.ts";
 import {
   decodeIncoming,
   type IncomingRow,
@@ -18,8 +18,8 @@ import {
   type LocalRow,
   readLocal,
   type RowMergerParts,
-} from "./competing-rows.js";
-import { type MergedRow, WinnerWriter } from "./winner-writer.js";
+} from "./competing-rows.ts";
+import { type MergedRow, WinnerWriter } from "./winner-writer.ts";
 
 export interface MergeOutcome {
   /** Undefined if the local state won, or the row's table was dropped. */

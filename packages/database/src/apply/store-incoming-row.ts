@@ -3,11 +3,11 @@
  * tombstones are stored with a `clock`, which says who wrote them and when (`hlc`).
  */
 import type { ChangedRow } from "@patina/base";
-import type { HashedClock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
-import { dropTombstone, putTombstone } from "../rows/tombstones.js";
-import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.js";
-import { overwritesOurWrite, saveCopyIfOwn } from "./own-row-copies.js";
+import type { HashedClock } from "../rows/row-clock.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { dropTombstone, putTombstone } from "../rows/tombstones.ts";
+import type { IncomingRow, LocalRow, RowMergerParts } from "./competing-rows.ts";
+import { overwritesOurWrite, saveCopyIfOwn } from "./own-row-copies.ts";
 
 /** Deletes or upserts the row, and returns the change as readers of the table see it. */
 export function storeInTable(

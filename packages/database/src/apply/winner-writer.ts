@@ -5,10 +5,10 @@
  * This class therefore leaves both alone, and returns a `MergedRow` from which the caller updates them later.
  */
 import type { ChangedRow, Hlc } from "@patina/base";
-import { rowHash } from "../rows/row-codec.js";
-import { respellSideData } from "../rows/side-spellings.js";
-import { type IncomingRow, localClock, type LocalRow, type RowMergerParts } from "./competing-rows.js";
-import { storeAsUnknownRow, storeInTable } from "./store-incoming-row.js";
+import { rowHash } from "../rows/row-codec.ts";
+import { respellSideData } from "../rows/side-spellings.ts";
+import { type IncomingRow, localClock, type LocalRow, type RowMergerParts } from "./competing-rows.ts";
+import { storeAsUnknownRow, storeInTable } from "./store-incoming-row.ts";
 
 export interface MergedRow {
   readonly table: string;

@@ -5,15 +5,15 @@
  */
 import type { OriginId, Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { addHash, bucketOf, BUCKETS, Digest, sumText } from "../log/digest.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta } from "../tables/layout.js";
-import { rowHash } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import type { HashedClock } from "../rows/row-clock.js";
-import { eachRow } from "../rows/rows.js";
-import { parseSchema } from "../tables/schema.js";
+import { addHash, bucketOf, BUCKETS, Digest, sumText } from "../log/digest.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta } from "../tables/layout.ts";
+import { rowHash } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import type { HashedClock } from "../rows/row-clock.ts";
+import { eachRow } from "../rows/rows.ts";
+import { parseSchema } from "../tables/schema.ts";
 
 export interface BucketRow {
   readonly key: Uint8Array;

@@ -20,15 +20,15 @@ import {
 } from "@patina/base";
 import { mutateBytes, newSeeds, randomBytes, sized, weightMax, weightOf } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
-import { tableOf } from "../tables/layout.js";
-import { decodeBody } from "../rows/body-codec.js";
-import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { decodeState, encodeState } from "../rows/state-codec.js";
-import { parseSchema } from "../tables/schema.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle } from "../testing/oracle.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
-import { Twin } from "../testing/twin.js";
+import { tableOf } from "../tables/layout.ts";
+import { decodeBody } from "../rows/body-codec.ts";
+import { decodeKey, encodeKey } from "../rows/row-codec.ts";
+import { decodeState, encodeState } from "../rows/state-codec.ts";
+import { parseSchema } from "../tables/schema.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle } from "../testing/oracle.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
+import { Twin } from "../testing/twin.ts";
 
 const SCHEMA = `
 CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 7 CHECK (n < 1000), v TEXT, b BLOB, r REAL);

@@ -4,12 +4,12 @@
  * Those must have equal hashes, unless `schema drop` has erased data from their table in the meantime.
  */
 import { Database } from "@patina/sqlite";
-import { readMeta, rowsTable } from "../tables/layout.js";
-import { tablesErasedSince } from "../migration/eraser.js";
-import { parseSchema } from "../tables/schema.js";
-import type { TableSchema } from "../tables/table-schema.js";
-import { quoteName } from "../sql/tokens.js";
-import { keyEquals } from "../rows/key-sql.js";
+import { readMeta, rowsTable } from "../tables/layout.ts";
+import { tablesErasedSince } from "../migration/eraser.ts";
+import { parseSchema } from "../tables/schema.ts";
+import type { TableSchema } from "../tables/table-schema.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { keyEquals } from "../rows/key-sql.ts";
 
 export interface Sample {
   /** How many of the sampled rows have the same version in both databases. */

@@ -1,8 +1,8 @@
 /** A scrub reads table by table, and between two tables the write-ahead log can be reset. */
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { scrubTables } from "./scrub.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { scrubTables } from "./scrub.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);";
 const scratch = new Scratch("scrub");

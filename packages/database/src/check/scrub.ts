@@ -6,16 +6,16 @@
  */
 import type { Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { addHash, BUCKETS, Digest, sumText } from "../log/digest.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { rowHash } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import { eachRow } from "../rows/rows.js";
-import { quoteName } from "../sql/tokens.js";
-import { parseSchema } from "../tables/schema.js";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { addHash, BUCKETS, Digest, sumText } from "../log/digest.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { rowHash } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { eachRow } from "../rows/rows.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { parseSchema } from "../tables/schema.ts";
 
 /** A bucket whose rows add up to `found`, although the digest says `expected`. */
 export interface ScrubFinding {

@@ -1,6 +1,6 @@
 /** Reads the program to which SQLite compiles a statement, in order to learn what the statement's names refer to. */
 import type { PreparedStatement } from "@patina/sqlite";
-import { isWord, replaceTokens, type Token, tokenize } from "../sql/tokens.js";
+import { isWord, replaceTokens, type Token, tokenize } from "../sql/tokens.ts";
 
 /** One row of `EXPLAIN`. In the opcodes used here, `p1` is a cursor, `p2` a root page, and `p4` a virtual table. */
 export interface Instruction {

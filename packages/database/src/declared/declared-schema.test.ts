@@ -2,11 +2,11 @@
 import { AppError, type SqlValue, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { addJsonContains } from "../sql/json-contains.js";
-import { sqlError } from "../sqlite/sqlite-error.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { TrialRunner } from "../write/trial-runner.js";
-import { DeclaredSchema } from "./declared-schema.js";
+import { addJsonContains } from "../sql/json-contains.ts";
+import { sqlError } from "../sqlite/sqlite-error.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { TrialRunner } from "../write/trial-runner.ts";
+import { DeclaredSchema } from "./declared-schema.ts";
 
 const SCHEMA = `
   CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, kind TEXT DEFAULT 'a', n INTEGER, at TEXT, twice AS (2 * n));

@@ -10,20 +10,20 @@
  */
 import { AppError, messageOf, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { addJsonContains } from "../sql/json-contains.js";
-import { JsonParameters } from "../sql/json-parameters.js";
-import type { FlowColumns } from "../sql/parameter-flow.js";
-import { isReserved } from "../sql/reserved.js";
-import { missingRowid, rowidNamesIn } from "../sql/rowid-names.js";
-import { foldName, nameOf, namesIn, quoteName, type Token, tokenize } from "../sql/tokens.js";
-import { readsOtherRows } from "../sql/write-cost.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import { sqlError } from "../sqlite/sqlite-error.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { type Instruction, instructionsOf } from "./bytecode.js";
-import { type DeclaredView, FileSchema } from "./file-schema.js";
-import { RowidProbe } from "./rowid-probe.js";
-import { CopyWithoutRowids } from "./schema-copy.js";
+import { addJsonContains } from "../sql/json-contains.ts";
+import { JsonParameters } from "../sql/json-parameters.ts";
+import type { FlowColumns } from "../sql/parameter-flow.ts";
+import { isReserved } from "../sql/reserved.ts";
+import { missingRowid, rowidNamesIn } from "../sql/rowid-names.ts";
+import { foldName, nameOf, namesIn, quoteName, type Token, tokenize } from "../sql/tokens.ts";
+import { readsOtherRows } from "../sql/write-cost.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import { sqlError } from "../sqlite/sqlite-error.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { type Instruction, instructionsOf } from "./bytecode.ts";
+import { type DeclaredView, FileSchema } from "./file-schema.ts";
+import { RowidProbe } from "./rowid-probe.ts";
+import { CopyWithoutRowids } from "./schema-copy.ts";
 
 type Tokens = readonly Token[];
 

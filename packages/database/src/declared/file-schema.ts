@@ -3,9 +3,9 @@
  * one version of the schema.
  */
 import type { Database } from "@patina/sqlite";
-import { foldName, namesIn, type Token, tokenize } from "../sql/tokens.js";
-import { affinityOf } from "../tables/affinity.js";
-import { rowsTable } from "../tables/layout.js";
+import { foldName, namesIn, type Token, tokenize } from "../sql/tokens.ts";
+import { affinityOf } from "../tables/affinity.ts";
+import { rowsTable } from "../tables/layout.ts";
 
 /** A row of `sqlite_schema`. `table` is the table of an index. */
 export interface SchemaObject {

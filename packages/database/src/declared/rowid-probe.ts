@@ -6,9 +6,9 @@
  * Only SQLite can tell a row id from a column or alias of the same name. The statement is therefore compiled against
  * virtual tables, which have row ids, but whose row ids SQLite reads only if the statement asks for them.
  */
-import { quoteName } from "../sql/tokens.js";
-import { instructionsOf } from "./bytecode.js";
-import { type DeclaredTable, SchemaCopy } from "./schema-copy.js";
+import { quoteName } from "../sql/tokens.ts";
+import { instructionsOf } from "./bytecode.ts";
+import { type DeclaredTable, SchemaCopy } from "./schema-copy.ts";
 
 export class RowidProbe extends SchemaCopy {
   /** The virtual tables that stand for tables with row ids, as `EXPLAIN` identifies them. */

@@ -3,10 +3,10 @@
  * agent's file when a statement first names it, so its cost does not depend on the size of the schema.
  */
 import { Database, type PreparedStatement } from "@patina/sqlite";
-import { addJsonContains } from "../sql/json-contains.js";
-import { isReserved } from "../sql/reserved.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
-import type { FileColumn, FileSchema, SchemaObject } from "./file-schema.js";
+import { addJsonContains } from "../sql/json-contains.ts";
+import { isReserved } from "../sql/reserved.ts";
+import { quoteName, tokenize } from "../sql/tokens.ts";
+import type { FileColumn, FileSchema, SchemaObject } from "./file-schema.ts";
 
 /** A replicated table as its user sees it. `rows` is the table behind it. */
 export interface DeclaredTable {

@@ -7,13 +7,13 @@ import { AppError, ByteWriter, HLC_MAX, must, Ranges, Rng, VERSION_MAX } from "@
 import { FUZZ_TEST, mutateBytes, searchOf, sized } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import { inImage } from "../image-checks.js";
-import { rowsTable } from "../tables/layout.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { type DeltaPart, encodePart, MAGIC } from "./delta-format.js";
-import { readDelta, takeDelta } from "./delta.js";
-import { takeImage } from "./image.js";
+import { adoptImage } from "../adopt-image.ts";
+import { inImage } from "../image-checks.ts";
+import { rowsTable } from "../tables/layout.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { type DeltaPart, encodePart, MAGIC } from "./delta-format.ts";
+import { readDelta, takeDelta } from "./delta.ts";
+import { takeImage } from "./image.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '', n INTEGER, r REAL);";
 const scratch = new Scratch("damaged-files");

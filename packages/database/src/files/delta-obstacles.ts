@@ -7,8 +7,8 @@
  */
 import { heldVersions, type Holdings, NO_HOLDING, Ranges } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Origins } from "../log/origins.js";
-import { isErasing } from "../migration/eraser.js";
+import type { Origins } from "../log/origins.ts";
+import { isErasing } from "../migration/eraser.ts";
 
 /** `origins` lists the database's versions, and `checkpoint` the checkpoint's. Undefined means no obstacle. */
 export function whyDeltaIsImpossible(

@@ -23,12 +23,12 @@ import {
   Ranges,
 } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { Origins } from "../log/origins.js";
-import { readLatestPurgedTimestamp } from "../log/purge-history.js";
-import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.js";
-import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.js";
-import { whyDeltaIsImpossible } from "./delta-obstacles.js";
-import { type ImageFacts, readFacts } from "./image-facts.js";
+import { Origins } from "../log/origins.ts";
+import { readLatestPurgedTimestamp } from "../log/purge-history.ts";
+import { decodePart, type DeltaPart, encodePart, MAGIC, PART_BYTES_MAX } from "./delta-format.ts";
+import { extractorOf, NO_CACHED_CHANGES } from "./read-only-extractor.ts";
+import { whyDeltaIsImpossible } from "./delta-obstacles.ts";
+import { type ImageFacts, readFacts } from "./image-facts.ts";
 
 export interface DeltaLimits {
   /** The most changes in one delta. Beyond this number, a full image is faster to restore. */

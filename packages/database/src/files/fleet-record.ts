@@ -4,8 +4,8 @@
  * from another fleet with the same cluster name.
  */
 import { Database } from "@patina/sqlite";
-import { readMeta, writeMeta } from "../tables/layout.js";
-import { generationIn } from "./identity.js";
+import { readMeta, writeMeta } from "../tables/layout.ts";
+import { generationIn } from "./identity.ts";
 
 export interface FleetRecord {
   readonly node: string;

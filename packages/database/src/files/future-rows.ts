@@ -5,14 +5,14 @@
  */
 import { type Hlc, originNode, type RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { Origins } from "../log/origins.js";
-import { eachRow } from "../rows/rows.js";
-import { findTombstone } from "../rows/tombstones.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { parseSchema } from "../tables/schema.js";
+import { Origins } from "../log/origins.ts";
+import { eachRow } from "../rows/rows.ts";
+import { findTombstone } from "../rows/tombstones.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { parseSchema } from "../tables/schema.ts";
 
 /**
  * Finds the rows that are deleted in `sound`, a database without future timestamps, but that survive in `db` because of

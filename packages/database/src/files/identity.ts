@@ -7,9 +7,9 @@
 import { existsSync } from "node:fs";
 import { AppError, type ClusterId, type DbId, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { forgetLinks } from "../log/kept-links.js";
-import { forgetLocation } from "../log/lineage.js";
-import { FORMAT, readMeta, writeMeta } from "../tables/layout.js";
+import { forgetLinks } from "../log/kept-links.ts";
+import { forgetLocation } from "../log/lineage.ts";
+import { FORMAT, readMeta, writeMeta } from "../tables/layout.ts";
 
 /**
  * Assigns a new file to this cluster, and refuses another cluster's file. Returns the file's generation, which a

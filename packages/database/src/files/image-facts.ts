@@ -4,14 +4,14 @@
  */
 import { heldVersions } from "@patina/base";
 import { type Database } from "@patina/sqlite";
-import { Digest, sumText } from "../log/digest.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta } from "../tables/layout.js";
-import { CHECKPOINTS_TABLE } from "../tables/checkpoint-notes.js";
-import { MEMBERS_TABLE } from "../tables/members.js";
-import { Origins } from "../log/origins.js";
-import { parseSchema } from "../tables/schema.js";
-import { quoteName } from "../sql/tokens.js";
+import { Digest, sumText } from "../log/digest.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta } from "../tables/layout.ts";
+import { CHECKPOINTS_TABLE } from "../tables/checkpoint-notes.ts";
+import { MEMBERS_TABLE } from "../tables/members.ts";
+import { Origins } from "../log/origins.ts";
+import { parseSchema } from "../tables/schema.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 /** Tables about the cluster itself. The digest of the data leaves them out, since a restore changes them. */
 export const OWN_TABLES: readonly string[] = [MEMBERS_TABLE.name, CHECKPOINTS_TABLE.name];

@@ -6,9 +6,9 @@ import { closeSync, openSync, statSync, writeSync } from "node:fs";
 import type { RowWrite, Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
-import { takeImage } from "./image.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
+import { takeImage } from "./image.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const WALL_MS = 1_790_000_000_000;

@@ -6,9 +6,9 @@
  */
 import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { scrub } from "../check/scrub.js";
-import { KEPT_ROWS } from "../rows/kept-rows.js";
-import { type ImageFacts, readFacts } from "./image-facts.js";
+import { scrub } from "../check/scrub.ts";
+import { KEPT_ROWS } from "../rows/kept-rows.ts";
+import { type ImageFacts, readFacts } from "./image-facts.ts";
 
 const SLICE_BYTES = 1 << 20;
 /** If more than this share of the pages is free, the copy is compacted with `VACUUM INTO`. */

@@ -7,17 +7,17 @@
  */
 import { type Hlc, must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { Digest } from "../log/digest.js";
-import { Origins } from "../log/origins.js";
-import { rowHash } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import { quoteName } from "../sql/tokens.js";
-import { readMeta, writeMeta } from "../tables/layout.js";
-import { rowsFromFuture, tablesIn } from "./future-rows.js";
-import { keyEquals } from "../rows/key-sql.js";
+import { Digest } from "../log/digest.ts";
+import { Origins } from "../log/origins.ts";
+import { rowHash } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { readMeta, writeMeta } from "../tables/layout.ts";
+import { rowsFromFuture, tablesIn } from "./future-rows.ts";
+import { keyEquals } from "../rows/key-sql.ts";
 
 /** The internal tables with an `hlc` (timestamp) column, and the keys in `_patina_meta` that hold a timestamp. */
 const STAMPED_TABLES = ["origins", "tombstones", "quarantine", "app_high", "aside", "marks"];

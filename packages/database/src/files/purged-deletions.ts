@@ -8,18 +8,18 @@
  */
 import { hlcToMs, holds, type SqlValue, valueToJson } from "@patina/base";
 import { type Database } from "@patina/sqlite";
-import { Origins } from "../log/origins.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { readTombstone } from "../rows/tombstones.js";
-import { Quarantine } from "../log/quarantine.js";
-import { readLatestPurgedTimestamp } from "../log/purge-history.js";
-import { quoteName } from "../sql/tokens.js";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import type { Table } from "../tables/layout.js";
-import { extractorOf } from "./read-only-extractor.js";
-import { type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
-import { keyEquals } from "../rows/key-sql.js";
-import { sideSpelling } from "../rows/side-spellings.js";
+import { Origins } from "../log/origins.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { readTombstone } from "../rows/tombstones.ts";
+import { Quarantine } from "../log/quarantine.ts";
+import { readLatestPurgedTimestamp } from "../log/purge-history.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import type { Table } from "../tables/layout.ts";
+import { extractorOf } from "./read-only-extractor.ts";
+import { type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.ts";
+import { keyEquals } from "../rows/key-sql.ts";
+import { sideSpelling } from "../rows/side-spellings.ts";
 
 /** `db` is the current database. `restored` is the path of the database that replaces it. */
 export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {

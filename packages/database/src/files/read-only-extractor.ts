@@ -3,22 +3,22 @@
  * read-only. Incremental checkpoints and the saving of rows before a restore both use it.
  */
 import { type Database } from "@patina/sqlite";
-import { Quarantine } from "../log/quarantine.js";
-import { SupersededRows } from "../log/superseded-rows.js";
-import { GenerationFence } from "../log/generation-fence.js";
-import { Extractor } from "../log/extract.js";
-import { LogReader } from "../log/log-reader.js";
-import { type Origins } from "../log/origins.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { OwnershipMarks } from "../rows/ownership-marks.js";
-import { createTableAccessors } from "../rows/rows.js";
-import { DroppedNames } from "../rows/dropped-names.js";
-import { tablesOf } from "../tables/hidden.js";
-import { parseSchema } from "../tables/schema.js";
-import { readDrops } from "../tables/schema-history.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
+import { Quarantine } from "../log/quarantine.ts";
+import { SupersededRows } from "../log/superseded-rows.ts";
+import { GenerationFence } from "../log/generation-fence.ts";
+import { Extractor } from "../log/extract.ts";
+import { LogReader } from "../log/log-reader.ts";
+import { type Origins } from "../log/origins.ts";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { OwnershipMarks } from "../rows/ownership-marks.ts";
+import { createTableAccessors } from "../rows/rows.ts";
+import { DroppedNames } from "../rows/dropped-names.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { parseSchema } from "../tables/schema.ts";
+import { readDrops } from "../tables/schema-history.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { defaultDatabaseLimits } from "../sqlite/limits.ts";
 
 /** Pass this to `Extractor.extract`: only a running agent caches the original bytes of changes. */
 export const NO_CACHED_CHANGES = (): undefined => undefined;

@@ -6,9 +6,9 @@
  * is damaged, 1-4 splits into 1-2 and 3-4, and the latter into 3 and 4. Only version 3 is then reported and skipped.
  */
 import { type Change, type OriginId, type Range, Ranges } from "@patina/base";
-import type { Extractor } from "../log/extract.js";
-import { NO_CACHED_CHANGES } from "./read-only-extractor.js";
-import type { OnUnreadable } from "./salvaged-row.js";
+import type { Extractor } from "../log/extract.ts";
+import { NO_CACHED_CHANGES } from "./read-only-extractor.ts";
+import type { OnUnreadable } from "./salvaged-row.ts";
 
 const PART_BYTES = 1 << 20;
 

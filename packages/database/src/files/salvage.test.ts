@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { hlcFromMs, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { ReplicatedDatabase } from "../replicated-database.js";
-import { encodeBody } from "../rows/body-codec.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./salvage.js";
+import { ReplicatedDatabase } from "../replicated-database.ts";
+import { encodeBody } from "../rows/body-codec.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./salvage.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -13,17 +13,17 @@ import { closeSync, fsyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { heldVersions, type Holdings, MalformedError, NO_HOLDING } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { moveDurably } from "@patina/system";
-import { Origins } from "../log/origins.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { findTombstone } from "../rows/tombstones.js";
-import { quoteName } from "../sql/tokens.js";
-import { rowsTable, type Table } from "../tables/layout.js";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
-import { purgedDeletions } from "./purged-deletions.js";
-import { extractorOf } from "./read-only-extractor.js";
-import { readableChanges } from "./readable-changes.js";
-import { type IsLost, linesOf, type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.js";
-import { keyEquals } from "../rows/key-sql.js";
+import { Origins } from "../log/origins.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { findTombstone } from "../rows/tombstones.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { rowsTable, type Table } from "../tables/layout.ts";
+import { defaultDatabaseLimits } from "../sqlite/limits.ts";
+import { purgedDeletions } from "./purged-deletions.ts";
+import { extractorOf } from "./read-only-extractor.ts";
+import { readableChanges } from "./readable-changes.ts";
+import { type IsLost, linesOf, type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.ts";
+import { keyEquals } from "../rows/key-sql.ts";
 
 export type { SalvagedRow };
 

@@ -4,12 +4,12 @@
  * reported and skipped, and does not keep the others from being saved.
  */
 import { type Change, hlcToMs, MalformedError, must, type SqlValue, valueToJson } from "@patina/base";
-import { decodeBody, type RowChange } from "../rows/body-codec.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { decodeState } from "../rows/state-codec.js";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import type { Table } from "../tables/layout.js";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
+import { decodeBody, type RowChange } from "../rows/body-codec.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { decodeState } from "../rows/state-codec.ts";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import type { Table } from "../tables/layout.ts";
+import { defaultDatabaseLimits } from "../sqlite/limits.ts";
 
 /** A line of a salvage file. */
 export interface SalvagedRow {

@@ -3,22 +3,22 @@
  * there is a later tombstone for 1.0. The row is then saved and removed.
  */
 import { must } from "@patina/base";
-import { raiseAppTimestamp } from "../rows/app-high.js";
+import { raiseAppTimestamp } from "../rows/app-high.ts";
 import {
   compareStates,
   hasOtherSpellings,
   keyIdentity,
   type SpelledKey,
   type SpelledState,
-} from "../rows/key-spellings.js";
-import { deleteOwnershipMark } from "../rows/ownership-marks.js";
-import { rowId } from "../rows/row-codec.js";
-import { otherSpellingOf, type TableRows } from "../rows/rows.js";
-import { respellSideData } from "../rows/side-spellings.js";
-import { encodeState } from "../rows/state-codec.js";
-import { dropTombstone, readTombstone } from "../rows/tombstones.js";
-import { type RepairScope, saveRow, stampOf } from "./repair-record.js";
-import { sideKeys } from "./suspect-tables.js";
+} from "../rows/key-spellings.ts";
+import { deleteOwnershipMark } from "../rows/ownership-marks.ts";
+import { rowId } from "../rows/row-codec.ts";
+import { otherSpellingOf, type TableRows } from "../rows/rows.ts";
+import { respellSideData } from "../rows/side-spellings.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { dropTombstone, readTombstone } from "../rows/tombstones.ts";
+import { type RepairScope, saveRow, stampOf } from "./repair-record.ts";
+import { sideKeys } from "./suspect-tables.ts";
 
 interface StoredState extends SpelledState {
   readonly app: string | undefined;

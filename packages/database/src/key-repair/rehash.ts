@@ -7,14 +7,14 @@
  *   that readers have seen, and gets a new hash. A copy is saved, because a peer may have other values with the same
  *   timestamp, and only one of the two can stay.
  */
-import { hasOtherSpellings, isSameSpelling, keyIdentity, type SpelledKey } from "../rows/key-spellings.js";
-import { logPartialVersion } from "../log/log-entries.js";
-import { decodeKeys } from "../log/log-reader.js";
-import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
-import { decodeKey, rowHash, rowId } from "../rows/row-codec.js";
-import { eachRow, type TableRows } from "../rows/rows.js";
-import { encodeState } from "../rows/state-codec.js";
-import { type RepairScope, saveRow, stampOf } from "./repair-record.js";
+import { hasOtherSpellings, isSameSpelling, keyIdentity, type SpelledKey } from "../rows/key-spellings.ts";
+import { logPartialVersion } from "../log/log-entries.ts";
+import { decodeKeys } from "../log/log-reader.ts";
+import { type HashedClock, UNSTAMPED } from "../rows/row-clock.ts";
+import { decodeKey, rowHash, rowId } from "../rows/row-codec.ts";
+import { eachRow, type TableRows } from "../rows/rows.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { type RepairScope, saveRow, stampOf } from "./repair-record.ts";
 
 /** A row in its table or among the unknown rows, and the ways to correct it. */
 interface Candidate extends SpelledKey {

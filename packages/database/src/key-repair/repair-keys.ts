@@ -9,15 +9,15 @@
  * The repair creates no versions. If replicas still differ afterwards, their digests do too, and they merge each other.
  */
 import type { Database } from "@patina/sqlite";
-import { addHash, BUCKETS, Digest, sumText } from "../log/digest.js";
-import { Origins } from "../log/origins.js";
-import { wasMigratedByEarlierRelease } from "../migration/migrate.js";
-import { eachRow, TableRows, type UnknownData } from "../rows/rows.js";
-import { totalChanges } from "../sqlite/transactions.js";
-import { discardDuplicates } from "./duplicates.js";
-import { rehashRows } from "./rehash.js";
-import { recordRepair, type RepairScope } from "./repair-record.js";
-import { suspectTables } from "./suspect-tables.js";
+import { addHash, BUCKETS, Digest, sumText } from "../log/digest.ts";
+import { Origins } from "../log/origins.ts";
+import { wasMigratedByEarlierRelease } from "../migration/migrate.ts";
+import { eachRow, TableRows, type UnknownData } from "../rows/rows.ts";
+import { totalChanges } from "../sqlite/transactions.ts";
+import { discardDuplicates } from "./duplicates.ts";
+import { rehashRows } from "./rehash.ts";
+import { recordRepair, type RepairScope } from "./repair-record.ts";
+import { suspectTables } from "./suspect-tables.ts";
 
 /** Call it before the file is migrated, because a migration moves rows under their keys' stored spellings. */
 export function repairKeys(db: Database, unknownData: UnknownData): void {

@@ -5,15 +5,15 @@
  */
 import type { Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { DatabaseContext } from "../engine.js";
-import { linesOf, type SalvagedRow } from "../files/salvaged-row.js";
-import type { Origins } from "../log/origins.js";
-import { encodeBody } from "../rows/body-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import { hashOf } from "../rows/row-codec.js";
-import type { TableRows, UnknownData } from "../rows/rows.js";
-import { CHECKPOINTS_TABLE, CheckpointNotes } from "../tables/checkpoint-notes.js";
-import { dropMeta, readMeta, rowsTable, writeMeta } from "../tables/layout.js";
+import type { DatabaseContext } from "../engine.ts";
+import { linesOf, type SalvagedRow } from "../files/salvaged-row.ts";
+import type { Origins } from "../log/origins.ts";
+import { encodeBody } from "../rows/body-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import { hashOf } from "../rows/row-codec.ts";
+import type { TableRows, UnknownData } from "../rows/rows.ts";
+import { CHECKPOINTS_TABLE, CheckpointNotes } from "../tables/checkpoint-notes.ts";
+import { dropMeta, readMeta, rowsTable, writeMeta } from "../tables/layout.ts";
 
 /** One table that is being repaired. */
 export interface RepairScope {

@@ -1,13 +1,13 @@
 /** Finds the tables that releases up to 0.7.0 may have damaged. The rows of all other tables are not read. */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { allowsSpellings, hasOtherSpellings, INTEGER_MIN } from "../rows/key-spellings.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { isReserved } from "../sql/reserved.js";
-import { quoteName } from "../sql/tokens.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { parseSchema } from "../tables/schema.js";
+import { allowsSpellings, hasOtherSpellings, INTEGER_MIN } from "../rows/key-spellings.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { isReserved } from "../sql/reserved.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { parseSchema } from "../tables/schema.ts";
 
 /** Returns the tables by name. A table that the schema lacks has no definition, and may have any kind of key. */
 export function suspectTables(db: Database): Map<string, Table | undefined> {

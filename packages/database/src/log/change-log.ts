@@ -11,10 +11,10 @@
  * Rowids would be smaller than keys, but a table WITHOUT ROWID has none, and SQLite may reuse a rowid.
  */
 import type { Database } from "@patina/sqlite";
-import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
-import type { Origins } from "./origins.js";
-import { logPartialVersion, writeEntries } from "./log-entries.js";
-import { LogSweep } from "./log-sweep.js";
+import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.ts";
+import type { Origins } from "./origins.ts";
+import { logPartialVersion, writeEntries } from "./log-entries.ts";
+import { LogSweep } from "./log-sweep.ts";
 
 /** A sweep starts when the dead keys may exceed this share of the live keys, plus `DEAD_MIN`. */
 const DEAD_SHARE = 0.25;

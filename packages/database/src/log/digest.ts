@@ -9,7 +9,7 @@
 import { createHash } from "node:crypto";
 import { endianness } from "node:os";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 export const BUCKETS = 256;
 /** The total of a table without rows. */

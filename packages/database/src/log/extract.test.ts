@@ -2,8 +2,8 @@
 import { Ranges, type RowWrite } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { bodyRowCount } from "../rows/body-codec.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { bodyRowCount } from "../rows/body-codec.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);";
 const [LOOKUPS, LARGE] = [100, 300];

@@ -9,12 +9,12 @@
  * the deletion. If that peer received the old row, it would keep the row.
  */
 import { type Change, heldVersions, type LookupBudget, type OriginId, type Range, Ranges } from "@patina/base";
-import type { GenerationFence } from "./generation-fence.js";
-import type { LogReader } from "./log-reader.js";
-import type { Origins } from "./origins.js";
-import type { Quarantine } from "./quarantine.js";
-import type { SupersededRows } from "./superseded-rows.js";
-import { bodyRowCount, encodeBody, type RowChange } from "../rows/body-codec.js";
+import type { GenerationFence } from "./generation-fence.ts";
+import type { LogReader } from "./log-reader.ts";
+import type { Origins } from "./origins.ts";
+import type { Quarantine } from "./quarantine.ts";
+import type { SupersededRows } from "./superseded-rows.ts";
+import { bodyRowCount, encodeBody, type RowChange } from "../rows/body-codec.ts";
 
 const ROW_BYTES_USUAL = 400;
 

@@ -1,10 +1,10 @@
 /** After a restore, writes of the old generation that are not in the checkpoint stay out, whichever peer sends them. */
 import { hlcFromMs, must, Ranges, type Write } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import { takeImage } from "../files/image.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { adoptImage } from "../adopt-image.ts";
+import { takeImage } from "../files/image.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const WALL_MS = 1_790_000_000_000;

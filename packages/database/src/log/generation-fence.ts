@@ -9,8 +9,8 @@
  */
 import type { Change, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { readMeta } from "../tables/layout.js";
-import type { Origins } from "./origins.js";
+import { readMeta } from "../tables/layout.ts";
+import type { Origins } from "./origins.ts";
 
 export class GenerationFence {
   /** All changes of this generation have a greater timestamp. It is 0 if the cluster has never been restored. */

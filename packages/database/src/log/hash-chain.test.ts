@@ -2,8 +2,8 @@
 import { ByteReader, ByteWriter, type Change, must, Ranges, readChange, type Write, writeChange } from "@patina/base";
 import { copyFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT);";
 const WALL = 1_790_000_000_000;

@@ -4,7 +4,7 @@
  * chain shows that the database was cloned or reset to an old copy, and that two different histories now share its id.
  */
 import { ByteWriter, type Change } from "@patina/base";
-import { hashOf } from "../rows/row-codec.js";
+import { hashOf } from "../rows/row-codec.ts";
 
 export interface Link {
   readonly version: number;

@@ -7,9 +7,9 @@
  */
 import type { OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Link } from "./hash-chain.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import type { Origins } from "./origins.js";
+import type { Link } from "./hash-chain.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import type { Origins } from "./origins.ts";
 
 /** How many links are kept. A peer that is further behind cannot be checked until it has caught up. */
 const LINKS_MAX = 8192;

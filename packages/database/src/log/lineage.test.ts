@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { ReplicatedDatabase } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.ts";
 
 let dir: string;
 let ids = 0;

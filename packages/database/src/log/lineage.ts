@@ -5,8 +5,8 @@
  */
 import type { Heads, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { WriteGuard } from "../sqlite/write-guard.js";
-import { dropMeta, readMeta, writeMeta } from "../tables/layout.js";
+import type { WriteGuard } from "../sqlite/write-guard.ts";
+import { dropMeta, readMeta, writeMeta } from "../tables/layout.ts";
 
 /** Keys in `_patina_meta`. */
 const PLACE = "place";

@@ -7,8 +7,8 @@
  */
 import { ByteWriter } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import type { LoggedKey } from "./log-reader.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import type { LoggedKey } from "./log-reader.ts";
 
 /** The approximate size limit of an entry. In a table WITHOUT ROWID, a longer entry would need an overflow page. */
 const ENTRY_BYTES_MAX = 400;

@@ -8,16 +8,16 @@
  */
 import { ByteReader } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { UnknownRows } from "../rows/unknown-rows.js";
-import type { OwnershipMarks } from "../rows/ownership-marks.js";
-import { NAME_BYTES_MAX } from "../sqlite/limits.js";
-import type { RowChange } from "../rows/body-codec.js";
-import { hasOtherSpellings } from "../rows/key-spellings.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
-import { readTombstone } from "../rows/tombstones.js";
+import type { UnknownRows } from "../rows/unknown-rows.ts";
+import type { OwnershipMarks } from "../rows/ownership-marks.ts";
+import { NAME_BYTES_MAX } from "../sqlite/limits.ts";
+import type { RowChange } from "../rows/body-codec.ts";
+import { hasOtherSpellings } from "../rows/key-spellings.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { readTombstone } from "../rows/tombstones.ts";
 
 export interface LoggedKey {
   readonly table: string;

@@ -7,9 +7,9 @@
  * leave their pages nearly empty, because SQLite merges pages only when almost nothing is left on them.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
-import type { Origins } from "./origins.js";
-import { writeEntry } from "./log-entries.js";
+import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.ts";
+import type { Origins } from "./origins.ts";
+import { writeEntry } from "./log-entries.ts";
 
 /** `origin` is this database's number for the writer. A version may have several entries, which `part` numbers. */
 type LogPosition = readonly [origin: number, version: number, part: number];

@@ -4,8 +4,8 @@
  */
 import { type Hlc, type Holding, NO_HOLDING, type OriginId, Ranges } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { FIRST_LINK, type Link } from "./hash-chain.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { FIRST_LINK, type Link } from "./hash-chain.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 export interface OriginState {
   /** A small local number, which rows store in place of the long id. */

@@ -26,8 +26,8 @@ import {
   type Ranges,
 } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { FIRST_LINK, type Link } from "./hash-chain.js";
-import { insertOrigin, type OriginState, readAllOrigins, readOrigin, updateOrigins } from "./origin-table.js";
+import { FIRST_LINK, type Link } from "./hash-chain.ts";
+import { insertOrigin, type OriginState, readAllOrigins, readOrigin, updateOrigins } from "./origin-table.ts";
 
 export class Origins {
   readonly #db: Database;

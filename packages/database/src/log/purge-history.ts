@@ -8,7 +8,7 @@
  */
 import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { readMeta, writeMeta } from "../tables/layout.js";
+import { readMeta, writeMeta } from "../tables/layout.ts";
 
 /**
  * The metadata key of the horizon, the latest timestamp of any purged tombstone. A recreated row must get a later

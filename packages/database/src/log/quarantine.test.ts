@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { type Change, hlcFromMs, must, Ranges, type RowWrite } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
-import type { QuarantineCursor } from "./quarantine.js";
-import { decodeBody, encodeBody } from "../rows/body-codec.js";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
-import { ReplicatedDatabase } from "../replicated-database.js";
+import type { QuarantineCursor } from "./quarantine.ts";
+import { decodeBody, encodeBody } from "../rows/body-codec.ts";
+import { defaultDatabaseLimits } from "../sqlite/limits.ts";
+import { ReplicatedDatabase } from "../replicated-database.ts";
 
 const WALL = 1_790_000_000_000;
 const LOOSE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER);";

@@ -12,9 +12,9 @@
  */
 import { type Change, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { Mirror } from "../sqlite/transactions.js";
-import type { Origins } from "./origins.js";
-import { tablesNamed } from "../rows/body-codec.js";
+import type { Mirror } from "../sqlite/transactions.ts";
+import type { Origins } from "./origins.ts";
+import { tablesNamed } from "../rows/body-codec.ts";
 
 export interface QuarantinedChange {
   readonly origin: OriginId;

@@ -1,8 +1,8 @@
 /** A recent change is served with the bytes that were applied, even if the version arrives again with other bytes. */
 import { type Change, must, Ranges, type SqlValue } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER CHECK (n < 10));";

@@ -5,8 +5,8 @@
  *   cursor := schema hash u32, phase u8, table text, key bytes
  */
 import { ByteReader, ByteWriter, MalformedError } from "@patina/base";
-import { decodeKey } from "../rows/row-codec.js";
-import type { TableRows } from "../rows/rows.js";
+import { decodeKey } from "../rows/row-codec.ts";
+import type { TableRows } from "../rows/rows.ts";
 
 /** The phases in order: the schema's tables, the rows of tables that the schema lacks, and the deleted rows. */
 export const PHASE = { tables: 0, unknownRows: 1, tombstones: 2, end: 3 } as const;

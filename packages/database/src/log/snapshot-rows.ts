@@ -7,16 +7,16 @@
  */
 import type { SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { OwnershipMarks } from "../rows/ownership-marks.js";
-import type { RowChange } from "../rows/body-codec.js";
-import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import { type Clock, clockOf } from "../rows/row-clock.js";
-import type { TableRows, UnknownData } from "../rows/rows.js";
-import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
-import { quoteName } from "../sql/tokens.js";
-import { type Cursor, CURSOR_BYTES_MAX, PHASE } from "./snapshot-cursor.js";
-import { keyOrder, keyRange } from "../rows/key-sql.js";
+import type { OwnershipMarks } from "../rows/ownership-marks.ts";
+import type { RowChange } from "../rows/body-codec.ts";
+import { decodeKey, encodeKey } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { type Clock, clockOf } from "../rows/row-clock.ts";
+import type { TableRows, UnknownData } from "../rows/rows.ts";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { type Cursor, CURSOR_BYTES_MAX, PHASE } from "./snapshot-cursor.ts";
+import { keyOrder, keyRange } from "../rows/key-sql.ts";
 
 export interface SnapshotRowsParts {
   readonly db: Database;

@@ -1,8 +1,8 @@
 /** Reads all rows in pieces, with rows written around the engine among them, and from invalid cursors. */
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE kv (k INTEGER NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const ROWS = 200;

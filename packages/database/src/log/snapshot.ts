@@ -7,11 +7,11 @@
  * during the transfer is still sent as a tombstone. If the schema changes, reading starts again from the beginning.
  */
 import { type Change, hash32, type OriginId } from "@patina/base";
-import type { GenerationFence } from "./generation-fence.js";
-import type { Origins } from "./origins.js";
-import { encodeBody, type RowChange } from "../rows/body-codec.js";
-import { afterTable, type Cursor, decodeCursor, encodeCursor, PHASE, START } from "./snapshot-cursor.js";
-import { SnapshotRows, type SnapshotRowsParts } from "./snapshot-rows.js";
+import type { GenerationFence } from "./generation-fence.ts";
+import type { Origins } from "./origins.ts";
+import { encodeBody, type RowChange } from "../rows/body-codec.ts";
+import { afterTable, type Cursor, decodeCursor, encodeCursor, PHASE, START } from "./snapshot-cursor.ts";
+import { SnapshotRows, type SnapshotRowsParts } from "./snapshot-rows.ts";
 
 export interface SnapshotParts extends SnapshotRowsParts {
   readonly origins: Origins;

@@ -5,14 +5,14 @@
  */
 import { type Change, compareStamps, MalformedError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { DroppedNames } from "../rows/dropped-names.js";
-import type { Origins } from "./origins.js";
-import type { UnknownRows } from "../rows/unknown-rows.js";
-import { decodeBody, encodeBody, type RowChange } from "../rows/body-codec.js";
-import { decodeKey } from "../rows/row-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import { otherSpellingOf, type TableRows } from "../rows/rows.js";
-import { readTombstone } from "../rows/tombstones.js";
+import type { DroppedNames } from "../rows/dropped-names.ts";
+import type { Origins } from "./origins.ts";
+import type { UnknownRows } from "../rows/unknown-rows.ts";
+import { decodeBody, encodeBody, type RowChange } from "../rows/body-codec.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import { otherSpellingOf, type TableRows } from "../rows/rows.ts";
+import { readTombstone } from "../rows/tombstones.ts";
 
 export interface SupersededRowsParts {
   readonly db: Database;

@@ -10,12 +10,12 @@
  */
 import type { Heads, Hlc } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { raiseAppTimestamp } from "../rows/app-high.js";
-import { rowId } from "../rows/row-codec.js";
-import { deleteOwnershipMark } from "../rows/ownership-marks.js";
-import { dropTombstone } from "../rows/tombstones.js";
-import { PurgeHistory } from "./purge-history.js";
-import { TombstoneQuota } from "./tombstone-quota.js";
+import { raiseAppTimestamp } from "../rows/app-high.ts";
+import { rowId } from "../rows/row-codec.ts";
+import { deleteOwnershipMark } from "../rows/ownership-marks.ts";
+import { dropTombstone } from "../rows/tombstones.ts";
+import { PurgeHistory } from "./purge-history.ts";
+import { TombstoneQuota } from "./tombstone-quota.ts";
 
 /** What this replica has received when a pass begins. Each writer (origin) numbers its transactions (versions). */
 export interface Held {

@@ -20,13 +20,13 @@ import {
   type OriginId,
   type Ranges,
 } from "@patina/base";
-import { storedHashesAddUp } from "../check/scrub.js";
-import type { DatabaseContext } from "../engine.js";
-import type { TombstoneCollector } from "../log/tombstone-collector.js";
-import { decodeBody } from "../rows/body-codec.js";
-import { keyIdentity } from "../rows/key-spellings.js";
-import { ReceivedRows } from "./received-rows.js";
-import { RowSweep } from "./row-sweep.js";
+import { storedHashesAddUp } from "../check/scrub.ts";
+import type { DatabaseContext } from "../engine.ts";
+import type { TombstoneCollector } from "../log/tombstone-collector.ts";
+import { decodeBody } from "../rows/body-codec.ts";
+import { keyIdentity } from "../rows/key-spellings.ts";
+import { ReceivedRows } from "./received-rows.ts";
+import { RowSweep } from "./row-sweep.ts";
 
 const NO_TIMESTAMP = 0n;
 

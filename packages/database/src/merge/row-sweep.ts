@@ -4,14 +4,14 @@
  * removes those that the caller identifies. The removed rows leave no tombstones here either.
  */
 import type { ChangedRow, SqlValue } from "@patina/base";
-import type { Engine, DatabaseContext } from "../engine.js";
-import { keepCopyIfOwn } from "../rows/kept-rows.js";
-import { deleteOwnershipMark } from "../rows/ownership-marks.js";
-import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { clockOf, type HashedClock } from "../rows/row-clock.js";
-import { quoteName } from "../sql/tokens.js";
-import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
-import { keyOrder, keyRange } from "../rows/key-sql.js";
+import type { Engine, DatabaseContext } from "../engine.ts";
+import { keepCopyIfOwn } from "../rows/kept-rows.ts";
+import { deleteOwnershipMark } from "../rows/ownership-marks.ts";
+import { decodeKey, encodeKey } from "../rows/row-codec.ts";
+import { clockOf, type HashedClock } from "../rows/row-clock.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.ts";
+import { keyOrder, keyRange } from "../rows/key-sql.ts";
 
 export interface LiveRow {
   readonly table: string;

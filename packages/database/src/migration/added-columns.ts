@@ -1,8 +1,8 @@
 /** Finds the columns that a new schema version adds to existing tables. */
 import { AppError } from "@patina/base";
-import { splitName } from "../rows/dropped-names.js";
-import { namesIn } from "../tables/next-schema-version.js";
-import { parseSchema, type Schema } from "../tables/schema.js";
+import { splitName } from "../rows/dropped-names.ts";
+import { namesIn } from "../tables/next-schema-version.ts";
+import { parseSchema, type Schema } from "../tables/schema.ts";
 
 /** Returns names of the form `table.column`. Returns none if this release cannot read the new schema. */
 export function addedColumns(current: Schema, newSchemaSql: string): string[] {

@@ -1,9 +1,9 @@
 /** Schemas that pass the engine's rules but not SQLite: refused where they are applied, harmless where they arrive. */
 import { afterAll, expect, test } from "vitest";
 import { Ranges, type Write } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { schemaWrite } from "../tables/schema-history.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { schemaWrite } from "../tables/schema-history.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const FIRST =
   "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a INTEGER NOT NULL DEFAULT 1, b INTEGER NOT NULL DEFAULT 2);";

@@ -12,16 +12,16 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
-import { readMeta } from "../tables/layout.js";
-import { isFatal, transactionError } from "../sqlite/sqlite-error.js";
-import type { UnknownData } from "../rows/rows.js";
-import { migrate } from "./migrate.js";
-import { parseSchema, type Schema } from "../tables/schema.js";
-import { compareFiles } from "../tables/schema-files.js";
-import { schemaHistory } from "../tables/schema-history.js";
-import { isReserved } from "../sql/reserved.js";
-import { assertUsable } from "../tables/schema-rules.js";
+import { dropTemporaryObjects } from "../sqlite/temporary-objects.ts";
+import { readMeta } from "../tables/layout.ts";
+import { isFatal, transactionError } from "../sqlite/sqlite-error.ts";
+import type { UnknownData } from "../rows/rows.ts";
+import { migrate } from "./migrate.ts";
+import { parseSchema, type Schema } from "../tables/schema.ts";
+import { compareFiles } from "../tables/schema-files.ts";
+import { schemaHistory } from "../tables/schema-history.ts";
+import { isReserved } from "../sql/reserved.ts";
+import { assertUsable } from "../tables/schema-rules.ts";
 
 export interface RefusedFiles {
   readonly sql: string;

@@ -2,10 +2,10 @@
  * Sorts a table's existing columns by what a schema migration must do with them. If `(id, a TEXT, b)` becomes
  * `(id, a INTEGER, c)`, then `id` is unchanged, `a` is redefined, and `b` is removed. Nothing here touches a database.
  */
-import { isWord, tokenize } from "../sql/tokens.js";
-import { byName } from "../tables/schema-plan.js";
-import type { Column } from "../tables/column-schema.js";
-import type { TableSchema } from "../tables/table-schema.js";
+import { isWord, tokenize } from "../sql/tokens.ts";
+import { byName } from "../tables/schema-plan.ts";
+import type { Column } from "../tables/column-schema.ts";
+import type { TableSchema } from "../tables/table-schema.ts";
 
 interface ColumnChanges {
   readonly unchanged: readonly Column[];

@@ -1,9 +1,9 @@
 /** Lets a schema migration read and write one column of a table row by row, while it moves that column's values. */
 import type { SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { quoteName } from "../sql/tokens.js";
-import type { Table, ValueColumn } from "../tables/layout.js";
-import { keyEquals } from "../rows/key-sql.js";
+import { quoteName } from "../sql/tokens.ts";
+import type { Table, ValueColumn } from "../tables/layout.ts";
+import { keyEquals } from "../rows/key-sql.ts";
 
 /** The statements that read and write one column by key. They are prepared once, since every row may need them. */
 export interface ColumnStatements {

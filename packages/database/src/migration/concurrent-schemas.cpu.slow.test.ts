@@ -1,7 +1,7 @@
 /** Members drop, bring back and write the same column or table at the same time, and end in one state. */
 import { afterAll, describe, expect, test } from "vitest";
-import { type Beginning, COLUMN, SchemaWorld, type Subject, TABLE } from "../testing/schema-world.js";
-import { Scratch } from "../testing/scratch-database.js";
+import { type Beginning, COLUMN, SchemaWorld, type Subject, TABLE } from "../testing/schema-world.ts";
+import { Scratch } from "../testing/scratch-database.ts";
 
 const scratch = new Scratch("at-once");
 afterAll(() => scratch.remove());

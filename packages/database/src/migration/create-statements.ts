@@ -9,9 +9,9 @@
  */
 import { AppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
-import { CLOCK_DEFINITIONS, rowsTable } from "../tables/layout.js";
-import type { TableSchema } from "../tables/table-schema.js";
+import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.ts";
+import { CLOCK_DEFINITIONS, rowsTable } from "../tables/layout.ts";
+import type { TableSchema } from "../tables/table-schema.ts";
 
 /**
  * Creates the table behind a user's view, with the timestamp and hash columns spliced into the user's CREATE TABLE.

@@ -1,8 +1,8 @@
 /** Schemas that remove or redefine tables and columns, across several stores. */
 import { type Change, must } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { ScratchNodes } from "../testing/scratch-database.ts";
 
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '');";
 const WIDER =
@@ -14,7 +14,7 @@ const reopened = (database: ReplicatedDatabase, schemaSql?: string): ReplicatedD
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
-import { nextWallMs, sql, put, apply, pull, all, codeOf } from "../testing/schema-steps.js";
+import { nextWallMs, sql, put, apply, pull, all, codeOf } from "../testing/schema-steps.ts";
 
 describe("a destructive schema", () => {
   test("hides what it names, keeps the data, and shows it again when the name returns", () => {

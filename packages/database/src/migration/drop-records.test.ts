@@ -2,13 +2,13 @@
 import { type Change, must, type SqlValue, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, expect, test } from "vitest";
-import { tableOf } from "../tables/layout.js";
-import { decodeBody, encodeBody } from "../rows/body-codec.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { decodeState, encodeState } from "../rows/state-codec.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.js";
-import { SCHEMAS_TABLE } from "../tables/schema-history.js";
+import { tableOf } from "../tables/layout.ts";
+import { decodeBody, encodeBody } from "../rows/body-codec.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { decodeState, encodeState } from "../rows/state-codec.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.ts";
+import { SCHEMAS_TABLE } from "../tables/schema-history.ts";
 
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const NARROWER = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, m TEXT);";

@@ -8,11 +8,11 @@
  */
 import type { RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Schema } from "../tables/schema.js";
-import { namesListedAsDropped, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
-import { addedColumns } from "./added-columns.js";
-import { prepareDroppedList } from "./dropped-list.js";
-import { buildAdditionRecord, buildDropRecord } from "./record-rows.js";
+import type { Schema } from "../tables/schema.ts";
+import { namesListedAsDropped, schemaHistory, SCHEMAS_TABLE_NAME } from "../tables/schema-history.ts";
+import { addedColumns } from "./added-columns.ts";
+import { prepareDroppedList } from "./dropped-list.ts";
+import { buildAdditionRecord, buildDropRecord } from "./record-rows.ts";
 
 /** Returns a local write, extended by the records of any schema versions that it contains. */
 export function withDropAndAddRecords(db: Database, current: Schema, write: Write): Write {

@@ -8,16 +8,16 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Digest } from "../log/digest.js";
-import type { Origins } from "../log/origins.js";
-import { splitName, stateWithout } from "../rows/dropped-names.js";
-import { decodeKey, encodeKey, rowHash } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import type { TableRows, UnknownData } from "../rows/rows.js";
-import { quoteName } from "../sql/tokens.js";
-import { HLC_COLUMN } from "../tables/layout.js";
-import type { Drop } from "../tables/schema-history.js";
-import { keyOrder, keyRange } from "../rows/key-sql.js";
+import type { Digest } from "../log/digest.ts";
+import type { Origins } from "../log/origins.ts";
+import { splitName, stateWithout } from "../rows/dropped-names.ts";
+import { decodeKey, encodeKey, rowHash } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import type { TableRows, UnknownData } from "../rows/rows.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { HLC_COLUMN } from "../tables/layout.ts";
+import type { Drop } from "../tables/schema-history.ts";
+import { keyOrder, keyRange } from "../rows/key-sql.ts";
 
 export interface EraserParts {
   readonly db: Database;

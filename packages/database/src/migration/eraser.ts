@@ -12,12 +12,12 @@
  * If a dropped name is in use again, only data from before the drop is erased.
  */
 import type { Database } from "@patina/sqlite";
-import { BatchEraser, type EraserParts } from "./erase-batch.js";
-import { moveTableOut } from "./move-data.js";
-import { splitName } from "../rows/dropped-names.js";
-import type { TableRows } from "../rows/rows.js";
-import { readMeta, writeMeta } from "../tables/layout.js";
-import { type Drop, type Drops, readDrops } from "../tables/schema-history.js";
+import { BatchEraser, type EraserParts } from "./erase-batch.ts";
+import { moveTableOut } from "./move-data.ts";
+import { splitName } from "../rows/dropped-names.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { readMeta, writeMeta } from "../tables/layout.ts";
+import { type Drop, type Drops, readDrops } from "../tables/schema-history.ts";
 
 /** The key in `_patina_meta` under which the finished drops are listed. */
 const ERASED = "erased";

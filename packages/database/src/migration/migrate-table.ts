@@ -9,17 +9,17 @@
  */
 import { AppError, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { compareColumns } from "./column-changes.js";
-import { createTable } from "./create-statements.js";
-import { moveColumnOut, moveTableOut } from "./move-data.js";
-import type { UnknownData } from "../rows/rows.js";
-import { isWord, quoteName, tokenize } from "../sql/tokens.js";
-import { isSameValue } from "../tables/affinity.js";
-import { hiddenColumns, recordAsHidden, deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.js";
-import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.js";
-import type { Column } from "../tables/column-schema.js";
-import type { Schema } from "../tables/schema.js";
-import type { TableSchema } from "../tables/table-schema.js";
+import { compareColumns } from "./column-changes.ts";
+import { createTable } from "./create-statements.ts";
+import { moveColumnOut, moveTableOut } from "./move-data.ts";
+import type { UnknownData } from "../rows/rows.ts";
+import { isWord, quoteName, tokenize } from "../sql/tokens.ts";
+import { isSameValue } from "../tables/affinity.ts";
+import { hiddenColumns, recordAsHidden, deleteHiddenRecord, WHOLE_TABLE } from "../tables/hidden.ts";
+import { hiddenName, rowsTable, type Table, tableOf } from "../tables/layout.ts";
+import type { Column } from "../tables/column-schema.ts";
+import type { Schema } from "../tables/schema.ts";
+import type { TableSchema } from "../tables/table-schema.ts";
 
 interface MigrationContext {
   readonly unknownData: UnknownData;

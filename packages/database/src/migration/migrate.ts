@@ -6,20 +6,20 @@
  * `patina schema drop`. Data for which there is no table or column yet waits in side tables, as `unknownData`.
  */
 import type { Database } from "@patina/sqlite";
-import { hiddenTable, recordAsHidden, tablesOf, WHOLE_TABLE } from "../tables/hidden.js";
-import { readMeta, rowsTable, writeMeta } from "../tables/layout.js";
-import { createTableAccessors, type UnknownData } from "../rows/rows.js";
-import { parseSchema, type Schema } from "../tables/schema.js";
-import type { TableSchema } from "../tables/table-schema.js";
-import { DroppedNames } from "../rows/dropped-names.js";
-import { readDrops } from "../tables/schema-history.js";
-import { byName } from "../tables/schema-plan.js";
-import { SYSTEM_TABLES } from "../tables/system-tables.js";
-import { moveStaleDataOut } from "./move-data.js";
-import { quoteName } from "../sql/tokens.js";
-import { createTable, createView, indexOnRows } from "./create-statements.js";
-import { moveDataIn } from "./move-data-in.js";
-import { migrateTable } from "./migrate-table.js";
+import { hiddenTable, recordAsHidden, tablesOf, WHOLE_TABLE } from "../tables/hidden.ts";
+import { readMeta, rowsTable, writeMeta } from "../tables/layout.ts";
+import { createTableAccessors, type UnknownData } from "../rows/rows.ts";
+import { parseSchema, type Schema } from "../tables/schema.ts";
+import type { TableSchema } from "../tables/table-schema.ts";
+import { DroppedNames } from "../rows/dropped-names.ts";
+import { readDrops } from "../tables/schema-history.ts";
+import { byName } from "../tables/schema-plan.ts";
+import { SYSTEM_TABLES } from "../tables/system-tables.ts";
+import { moveStaleDataOut } from "./move-data.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { createTable, createView, indexOnRows } from "./create-statements.ts";
+import { moveDataIn } from "./move-data-in.ts";
+import { migrateTable } from "./migrate-table.ts";
 
 /** The key in `_patina_meta` for a fingerprint of the drops that the last migration knew of. */
 const MIGRATED_DROPS = "past";

@@ -6,16 +6,16 @@
  */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { type ColumnStatements, prepareColumnStatements } from "./column-statements.js";
-import type { DroppedNames } from "../rows/dropped-names.js";
-import { isSameSpelling } from "../rows/key-spellings.js";
-import { decodeKey, encodeKey } from "../rows/row-codec.js";
-import { decodeState, isLeftOut } from "../rows/state-codec.js";
-import type { TableRows, UnknownData } from "../rows/rows.js";
-import type { UnknownColumn, UnknownColumns } from "../rows/unknown-columns.js";
-import type { UnknownRows } from "../rows/unknown-rows.js";
-import { isFatal } from "../sqlite/sqlite-error.js";
-import { isSameValue } from "../tables/affinity.js";
+import { type ColumnStatements, prepareColumnStatements } from "./column-statements.ts";
+import type { DroppedNames } from "../rows/dropped-names.ts";
+import { isSameSpelling } from "../rows/key-spellings.ts";
+import { decodeKey, encodeKey } from "../rows/row-codec.ts";
+import { decodeState, isLeftOut } from "../rows/state-codec.ts";
+import type { TableRows, UnknownData } from "../rows/rows.ts";
+import type { UnknownColumn, UnknownColumns } from "../rows/unknown-columns.ts";
+import type { UnknownRows } from "../rows/unknown-rows.ts";
+import { isFatal } from "../sqlite/sqlite-error.ts";
+import { isSameValue } from "../tables/affinity.ts";
 
 /** Moves in the rows and values that fit these tables. The rest, and all dropped data, stays in the side tables. */
 export function moveDataIn(

@@ -9,16 +9,16 @@
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isSameValue } from "../tables/affinity.js";
-import type { UnknownColumn } from "../rows/unknown-columns.js";
-import { HLC_COLUMN, type Table, type ValueColumn } from "../tables/layout.js";
-import { splitName } from "../rows/dropped-names.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import { eachRow, type TableRows, type UnknownData } from "../rows/rows.js";
-import type { Drop } from "../tables/schema-history.js";
-import { quoteName } from "../sql/tokens.js";
-import { prepareColumnStatements } from "./column-statements.js";
+import { isSameValue } from "../tables/affinity.ts";
+import type { UnknownColumn } from "../rows/unknown-columns.ts";
+import { HLC_COLUMN, type Table, type ValueColumn } from "../tables/layout.ts";
+import { splitName } from "../rows/dropped-names.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { eachRow, type TableRows, type UnknownData } from "../rows/rows.ts";
+import type { Drop } from "../tables/schema-history.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { prepareColumnStatements } from "./column-statements.ts";
 
 /** Moves all rows to the side table for rows, and drops the table. */
 export function moveTableOut(db: Database, table: Table, { columns: sideColumns, rows: sideRows }: UnknownData): void {

@@ -4,8 +4,8 @@
  */
 import { AppError, type Change, must, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { ScratchNodes } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '');";

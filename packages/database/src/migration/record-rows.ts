@@ -7,9 +7,9 @@
  * `version` holds a hash.
  */
 import type { RowWrite } from "@patina/base";
-import { hashOf } from "../rows/row-codec.js";
-import { recordText } from "../tables/drop-events.js";
-import { SCHEMAS_TABLE_NAME } from "../tables/schema-history.js";
+import { hashOf } from "../rows/row-codec.ts";
+import { recordText } from "../tables/drop-events.ts";
+import { SCHEMAS_TABLE_NAME } from "../tables/schema-history.ts";
 
 /** Only the latest drop of a name matters, so all its drops have the same key, and overwrite each other. */
 export function buildDropRecord(name: string, version: number, author: string): RowWrite {

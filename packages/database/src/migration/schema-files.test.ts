@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { afterAll, expect, test } from "vitest";
 import { AppError, Ranges } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT, old TEXT);";
 const TAGS = "CREATE TABLE tags (id TEXT NOT NULL PRIMARY KEY);";

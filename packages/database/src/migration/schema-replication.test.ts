@@ -1,7 +1,7 @@
 /** A schema that is applied once is adopted everywhere, rewrites no row, and loses no value in any mix of schemas. */
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { ScratchNodes } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT NOT NULL DEFAULT '');";
@@ -14,7 +14,7 @@ const reopened = (database: ReplicatedDatabase, schemaSql?: string): ReplicatedD
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
-import { sql, put, apply, pull, all, codeOf } from "../testing/schema-steps.js";
+import { sql, put, apply, pull, all, codeOf } from "../testing/schema-steps.ts";
 
 describe("an additive schema", () => {
   test("is applied at one member, adopted by the others, and touches no row", () => {

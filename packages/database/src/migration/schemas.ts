@@ -6,14 +6,14 @@
  */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { SchemaMigrator, RefusedFiles } from "./adoption.js";
-import { withDropAndAddRecords } from "./drop-records.js";
-import type { Eraser } from "./eraser.js";
-import { hiddenNames } from "../tables/hidden.js";
-import type { Schema } from "../tables/schema.js";
-import { schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
-import { planChange, type PlannedSchema } from "./trial.js";
-import { nextVersionWithDrops } from "../tables/next-schema-version.js";
+import type { SchemaMigrator, RefusedFiles } from "./adoption.ts";
+import { withDropAndAddRecords } from "./drop-records.ts";
+import type { Eraser } from "./eraser.ts";
+import { hiddenNames } from "../tables/hidden.ts";
+import type { Schema } from "../tables/schema.ts";
+import { schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.ts";
+import { planChange, type PlannedSchema } from "./trial.ts";
+import { nextVersionWithDrops } from "../tables/next-schema-version.ts";
 
 export interface SchemasParts {
   readonly db: Database;

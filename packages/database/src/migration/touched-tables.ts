@@ -4,9 +4,9 @@
  * one row and succeed for another, so it needs all rows. For any other change, one row is enough, because SQLite only
  * checks whether the table is empty.
  */
-import { isWord, tokenize } from "../sql/tokens.js";
-import { byName } from "../tables/schema-plan.js";
-import type { Schema } from "../tables/schema.js";
+import { isWord, tokenize } from "../sql/tokens.ts";
+import { byName } from "../tables/schema-plan.ts";
+import type { Schema } from "../tables/schema.ts";
 
 export type RowsToCopy = "all" | "one";
 

@@ -2,8 +2,8 @@
 import { must, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { planChange } from "./trial.js";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { planChange } from "./trial.ts";
 
 const scratch = new Scratch("trial");
 afterAll(() => scratch.remove());

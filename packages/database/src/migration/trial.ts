@@ -6,19 +6,19 @@
  */
 import { AppError, messageOf, must, type NodeId, type RowWrite } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { quoteName } from "../sql/tokens.js";
-import { isFatal } from "../sqlite/sqlite-error.js";
-import { createEngineTables, readMeta, rowsTable } from "../tables/layout.js";
-import { type Publishing, unpublishedTablesWarning } from "../tables/placement-view.js";
-import { parseSchema, type Schema } from "../tables/schema.js";
-import { schemaHistory, schemaWrite } from "../tables/schema-history.js";
-import type { SchemaPlan } from "../tables/schema-plan.js";
-import { toMigrationError } from "./adoption.js";
-import { changeTables, type Tables } from "./migrate.js";
-import { nextVersion } from "../tables/next-schema-version.js";
-import { type RowsToCopy, touchedTables } from "./touched-tables.js";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { isFatal } from "../sqlite/sqlite-error.ts";
+import { createEngineTables, readMeta, rowsTable } from "../tables/layout.ts";
+import { type Publishing, unpublishedTablesWarning } from "../tables/placement-view.ts";
+import { parseSchema, type Schema } from "../tables/schema.ts";
+import { schemaHistory, schemaWrite } from "../tables/schema-history.ts";
+import type { SchemaPlan } from "../tables/schema-plan.ts";
+import { toMigrationError } from "./adoption.ts";
+import { changeTables, type Tables } from "./migrate.ts";
+import { nextVersion } from "../tables/next-schema-version.ts";
+import { type RowsToCopy, touchedTables } from "./touched-tables.ts";
 
 export interface SchemaChange {
   readonly sql: string;

@@ -10,8 +10,8 @@
  */
 import type { ContestedRow, FencedWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { decodeKey } from "../rows/row-codec.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { decodeKey } from "../rows/row-codec.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 const INSERT_FENCED = new SharedStatement(
   "INSERT OR IGNORE INTO _patina_fenced (tbl, key, origin, version, owner, epoch) VALUES (?, ?, ?, ?, ?, ?)",

@@ -3,8 +3,8 @@ import { must, type Write } from "@patina/base";
 import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { OwnersWorld, type Wish, type Worker } from "../testing/owners-world.js";
-import { Scratch } from "../testing/scratch-database.js";
+import { OwnersWorld, type Wish, type Worker } from "../testing/owners-world.ts";
+import { Scratch } from "../testing/scratch-database.ts";
 
 /** `PATINA_PROOF=20 npm test -- owners/owners` runs twenty times as many histories. */
 const RUNS = sized(60, 150) * Number(process.env["PATINA_PROOF"] ?? 1);

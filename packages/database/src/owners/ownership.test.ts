@@ -1,10 +1,10 @@
 /** Row ownership: which worker may write a row, how a row changes its owner, and which conflicts are reported. */
 import { type Handoff, must, type SqlValue, type Write } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import { takeImage } from "../files/image.js";
-import { defaultDatabaseLimits, type DatabaseLimits } from "../sqlite/limits.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
+import { adoptImage } from "../adopt-image.ts";
+import { takeImage } from "../files/image.ts";
+import { defaultDatabaseLimits, type DatabaseLimits } from "../sqlite/limits.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
 import {
   commit,
   put,
@@ -18,8 +18,8 @@ import {
   epochOf,
   row,
   pull,
-} from "../testing/owner-steps.js";
-import { dbIdOf, openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+} from "../testing/owner-steps.ts";
+import { dbIdOf, openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 const SCHEMA = `
 -- @app app

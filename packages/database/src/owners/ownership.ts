@@ -14,15 +14,15 @@
  */
 import type { ContestedRow, FencedWrite, Ownership, OwnershipConflict, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { ConflictLog } from "./conflict-log.js";
-import type { Self, StateConflict } from "./resolve.js";
-import { type OwnershipMark, OwnershipMarks } from "../rows/ownership-marks.js";
-import type { Origins } from "../log/origins.js";
-import type { PendingRow } from "../rows/pending-row.js";
-import type { RowChange } from "../rows/body-codec.js";
-import { encodeKey } from "../rows/row-codec.js";
-import type { TableRows } from "../rows/rows.js";
-import { WriteRules } from "./write-rules.js";
+import { ConflictLog } from "./conflict-log.ts";
+import type { Self, StateConflict } from "./resolve.ts";
+import { type OwnershipMark, OwnershipMarks } from "../rows/ownership-marks.ts";
+import type { Origins } from "../log/origins.ts";
+import type { PendingRow } from "../rows/pending-row.ts";
+import type { RowChange } from "../rows/body-codec.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { WriteRules } from "./write-rules.ts";
 
 /** The row that a conflict is about. */
 export interface RowAddress {

@@ -1,7 +1,7 @@
 /** Which of two states of a row wins, and which conflict is reported, case by case. */
 import { type OriginId, originId } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { resolve, type RowState, type Self } from "./resolve.js";
+import { resolve, type RowState, type Self } from "./resolve.ts";
 
 const [A, B] = ["a".repeat(32), "b".repeat(32)];
 const self: Self = { node: A, worker: "a" };

@@ -6,7 +6,7 @@
  * This file also detects the conflicts that must be reported, so that a worker learns that its row has another owner.
  */
 import { compareStamps, type NodeId } from "@patina/base";
-import { type OwnedWrite, wasFenced } from "./fenced-writes.js";
+import { type OwnedWrite, wasFenced } from "./fenced-writes.ts";
 
 /** A row's latest write, with its timestamp (`stamp`) and the row's `owner`. */
 export interface RowState extends OwnedWrite {

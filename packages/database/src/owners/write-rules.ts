@@ -15,11 +15,11 @@
  */
 import { AppError, valueToJson } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Self } from "./resolve.js";
-import { type OwnershipMark, type OwnershipMarks } from "../rows/ownership-marks.js";
-import type { Origins } from "../log/origins.js";
-import type { PendingRow } from "../rows/pending-row.js";
-import type { Clock } from "../rows/row-clock.js";
+import type { Self } from "./resolve.ts";
+import { type OwnershipMark, type OwnershipMarks } from "../rows/ownership-marks.ts";
+import type { Origins } from "../log/origins.ts";
+import type { PendingRow } from "../rows/pending-row.ts";
+import type { Clock } from "../rows/row-clock.ts";
 
 const NO_OWNER = undefined;
 

@@ -2,11 +2,11 @@
 import { type Change, must, type SqlValue } from "@patina/base";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import { takeDelta } from "../files/delta.js";
-import { takeImage } from "../files/image.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { adoptImage } from "../adopt-image.ts";
+import { takeDelta } from "../files/delta.ts";
+import { takeImage } from "../files/image.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const WALL_MS = 1_790_000_000_000;
 const LOOSE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER);";

@@ -10,9 +10,9 @@ import { createInterface } from "node:readline";
 import { holds, Rng } from "@patina/base";
 import { needs, sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { takeImage } from "../files/image.js";
-import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, tornGroups } from "../testing/crash-workload.js";
-import { Scratch, scrubbed } from "../testing/scratch-database.js";
+import { takeImage } from "../files/image.ts";
+import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, tornGroups } from "../testing/crash-workload.ts";
+import { Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 /** `PATINA_PROOF=20 npm test -- proof/crash` kills twenty times as often. */
 const KILLS = sized(8, 48) * Number(process.env["PATINA_PROOF"] ?? 1);

@@ -4,11 +4,11 @@ import { type Holdings, holdingsHash, must, Ranges, Rng, type Write } from "@pat
 import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import { takeDelta } from "../files/delta.js";
-import { takeImage } from "../files/image.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { adoptImage } from "../adopt-image.ts";
+import { takeDelta } from "../files/delta.ts";
+import { takeImage } from "../files/image.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const WALL_MS = 1_790_000_000_000;

@@ -12,9 +12,9 @@ import { AppError, type Holdings, Ranges, Rng, type SqlValue } from "@patina/bas
 import { needs, skipBecause } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { CRASH_WALL_MS, groupWrite, openCrashStore, tornGroups } from "../testing/crash-workload.js";
-import { Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { CRASH_WALL_MS, groupWrite, openCrashStore, tornGroups } from "../testing/crash-workload.ts";
+import { Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 /** The built program, since a child process cannot run TypeScript. */
 const WRITER = join(import.meta.dirname, "../../dist/testing/fault-writer.worker.js");

@@ -5,9 +5,9 @@
 import * as fc from "fast-check";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import { FLEET_SCHEMA, fleetStep, perform, WALL_MS } from "../testing/fleet-steps.js";
-import { Fleet } from "../testing/fleet.js";
-import { Scratch } from "../testing/scratch-database.js";
+import { FLEET_SCHEMA, fleetStep, perform, WALL_MS } from "../testing/fleet-steps.ts";
+import { Fleet } from "../testing/fleet.ts";
+import { Scratch } from "../testing/scratch-database.ts";
 
 /** `PATINA_PROOF=20 npm test -- proof/fleet` runs twenty times as many histories. */
 const RUNS = sized(15, 60) * Number(process.env["PATINA_PROOF"] ?? 1);

@@ -6,11 +6,11 @@ import { copyFileSync } from "node:fs";
 import { hlcFromMs, must, Ranges, Rng, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
-import { adoptImage } from "../adopt-image.js";
-import type { ImageFacts } from "../files/image-facts.js";
-import { takeImage } from "../files/image.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { adoptImage } from "../adopt-image.ts";
+import type { ImageFacts } from "../files/image-facts.ts";
+import { takeImage } from "../files/image.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT '');";
 const MEMBERS = 5;

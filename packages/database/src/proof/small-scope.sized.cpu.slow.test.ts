@@ -4,9 +4,9 @@ import type { Change } from "@patina/base";
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle } from "../testing/oracle.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle } from "../testing/oracle.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 import {
   ARRIVALS,
   checkRows,
@@ -19,7 +19,7 @@ import {
   THREE,
   WORLD_SCHEMA,
   withDuplicate,
-} from "../testing/small-world.js";
+} from "../testing/small-world.ts";
 
 const scratch = new Scratch("small");
 afterAll(() => scratch.remove());

@@ -8,9 +8,9 @@
  * placeholder that ends in dots may contain colons. `lifetime` only documents how long the records are kept.
  */
 import { z } from "zod";
-import { RECORD_TABLES } from "./cluster-records.js";
-import { type DetailsCodec, KeyTemplate, parsedJson, type RecordKind } from "./kind.js";
-import { timeMs } from "./detail-codecs.js";
+import { RECORD_TABLES } from "./cluster-records.ts";
+import { type DetailsCodec, KeyTemplate, parsedJson, type RecordKind } from "./kind.ts";
+import { timeMs } from "./detail-codecs.ts";
 
 export type AccessKind<T> = RecordKind<T> & { readonly details: DetailsCodec<T> };
 

@@ -12,7 +12,7 @@
  *   present           it keeps its current value
  *   deleted           it is deleted
  */
-import { KeyTemplate, type RecordKind } from "./kind.js";
+import { KeyTemplate, type RecordKind } from "./kind.ts";
 import {
   absenceCodec,
   departureCodec,
@@ -24,7 +24,7 @@ import {
   secondsCodec,
   textCodec,
   timesCodec,
-} from "./detail-codecs.js";
+} from "./detail-codecs.ts";
 
 export const RECORD_TABLES = {
   checkpoints: "_patina_checkpoints",

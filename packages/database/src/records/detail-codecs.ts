@@ -5,7 +5,7 @@
  */
 import type { AbsenceRecord, Outage } from "@patina/endpoints";
 import { z } from "zod";
-import { type DetailsCodec, parsedJson } from "./kind.js";
+import { type DetailsCodec, parsedJson } from "./kind.ts";
 
 /** Longer texts in an event are truncated. */
 export const EVENT_TEXT_CHARS_MAX = 300;

@@ -1,8 +1,8 @@
 /** Every row that a release has written belongs to one kind, and that kind writes the same bytes again. */
 import { Database } from "@patina/sqlite";
 import { expect, test } from "vitest";
-import { SYSTEM_TABLES } from "../tables/system-tables.js";
-import { recordKindOf, RECORD_KINDS } from "./registry.js";
+import { SYSTEM_TABLES } from "../tables/system-tables.ts";
+import { recordKindOf, RECORD_KINDS } from "./registry.ts";
 
 /** As releases store them: the kind, its key, and its details. */
 const RELEASED: readonly (readonly [kind: string, key: string, details?: string])[] = [

@@ -2,9 +2,9 @@
  * Lists every kind of record in Patina's system tables, such as members, drains and tokens. A restore looks up each
  * row's kind here, to decide whether the row is restored from the checkpoint, keeps its current value, or is deleted.
  */
-import { ACCESS_RECORDS } from "./access-records.js";
-import { MEMBER_RECORDS, NAME_RECORDS, ORDER_RECORDS, OTHER_RECORDS } from "./cluster-records.js";
-import type { RecordKind } from "./kind.js";
+import { ACCESS_RECORDS } from "./access-records.ts";
+import { MEMBER_RECORDS, NAME_RECORDS, ORDER_RECORDS, OTHER_RECORDS } from "./cluster-records.ts";
+import type { RecordKind } from "./kind.ts";
 
 export const RECORD_KINDS: Readonly<Record<string, RecordKind>> = {
   ...MEMBER_RECORDS,

@@ -1,8 +1,8 @@
 /** An app's high-water mark never falls while its rows leave it, locally and on a peer. */
 import { type Change, must, type RowWrite } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 const SCHEMA = "-- @app app\nCREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '');";
 const WALL = 1_790_000_000_000;

@@ -5,7 +5,7 @@
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 const RAISE = new SharedStatement(
   "INSERT INTO _patina_app_high VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET hlc = max(hlc, excluded.hlc)",

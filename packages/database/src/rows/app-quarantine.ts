@@ -3,10 +3,10 @@
  * applied, each with a reason such as a violated CHECK. It has no index by app, so its changes are decoded one by one.
  */
 import { type Change, MalformedError } from "@patina/base";
-import { decodeBody } from "./body-codec.js";
-import { decodeKey } from "./row-codec.js";
-import { decodeState } from "./state-codec.js";
-import type { TableRows } from "./rows.js";
+import { decodeBody } from "./body-codec.ts";
+import { decodeKey } from "./row-codec.ts";
+import { decodeState } from "./state-codec.ts";
+import type { TableRows } from "./rows.ts";
 
 export interface QuarantineContext {
   readonly engine: { readonly rows: ReadonlyMap<string, TableRows> };

@@ -4,14 +4,14 @@
  * latest timestamp of an app's rows, which the region publishes to the global index.
  */
 import type { Hlc, SqlValue } from "@patina/base";
-import type { Table } from "../tables/layout.js";
-import type { Schema } from "../tables/schema.js";
-import { machineTablesOf } from "../tables/schema-plan.js";
-import { quoteName } from "../sql/tokens.js";
-import { encodeKey } from "./row-codec.js";
-import type { TableRows } from "./rows.js";
-import { type QuarantineContext, quarantineReasons } from "./app-quarantine.js";
-import { keyEquals } from "./key-sql.js";
+import type { Table } from "../tables/layout.ts";
+import type { Schema } from "../tables/schema.ts";
+import { machineTablesOf } from "../tables/schema-plan.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { encodeKey } from "./row-codec.ts";
+import type { TableRows } from "./rows.ts";
+import { type QuarantineContext, quarantineReasons } from "./app-quarantine.ts";
+import { keyEquals } from "./key-sql.ts";
 
 /** The parts of the database that `Apps` reads. `engine` must not be cached, because a schema change replaces it. */
 interface TablesContext extends QuarantineContext {

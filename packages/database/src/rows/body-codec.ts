@@ -19,8 +19,8 @@ import {
   readHlc,
   VERSION_MAX,
 } from "@patina/base";
-import { NAME_BYTES_MAX } from "../sqlite/limits.js";
-import { scratch } from "./scratch-writer.js";
+import { NAME_BYTES_MAX } from "../sqlite/limits.ts";
+import { scratch } from "./scratch-writer.ts";
 
 /** One row of a change. An undefined `state` is a deletion. */
 export interface RowChange {

@@ -7,12 +7,12 @@
  * - If it is from before 10:00, it is also _dropped_, and must be erased.
  */
 import type { Hlc } from "@patina/base";
-import type { RowChange } from "./body-codec.js";
-import { decodeState, encodeState, type DecodedState, NO_TABLE, type Shape } from "./state-codec.js";
-import type { PendingRow } from "./pending-row.js";
-import { hideOrEraseValues } from "./old-column-values.js";
-import { eraseStaleValues } from "./stale-values.js";
-import type { Drop, Drops } from "../tables/schema-history.js";
+import type { RowChange } from "./body-codec.ts";
+import { decodeState, encodeState, type DecodedState, NO_TABLE, type Shape } from "./state-codec.ts";
+import type { PendingRow } from "./pending-row.ts";
+import { hideOrEraseValues } from "./old-column-values.ts";
+import { eraseStaleValues } from "./stale-values.ts";
+import type { Drop, Drops } from "../tables/schema-history.ts";
 
 /** Splits a name of the form `table` or `table.column`. */
 export function splitName(name: string): [table: string, column: string | undefined] {

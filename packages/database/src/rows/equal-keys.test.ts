@@ -1,14 +1,14 @@
 /** Two keys are one exactly if the table's primary key says so, on every path that writes or reads a row. */
 import { type Change, heldVersions, must, type SqlValue, type Write } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import { copyMissingVersions } from "../copy-changes.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, ScratchNodes, scrubbed } from "../testing/scratch-database.js";
-import { TrialRunner } from "../write/trial-runner.js";
-import { encodeBody } from "./body-codec.js";
-import { keyEquals, keyOrder, keyRange } from "./key-sql.js";
-import { encodeKey } from "./row-codec.js";
-import { encodeState, NO_TABLE } from "./state-codec.js";
+import { copyMissingVersions } from "../copy-changes.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, ScratchNodes, scrubbed } from "../testing/scratch-database.ts";
+import { TrialRunner } from "../write/trial-runner.ts";
+import { encodeBody } from "./body-codec.ts";
+import { keyEquals, keyOrder, keyRange } from "./key-sql.ts";
+import { encodeKey } from "./row-codec.ts";
+import { encodeState, NO_TABLE } from "./state-codec.ts";
 
 const WIDE_KEY = Array.from({ length: 60 }, (_, i) => `k${i}`);
 const OTHER = "CREATE TABLE other (k TEXT NOT NULL PRIMARY KEY);";

@@ -5,9 +5,9 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { dropMeta, writeMeta } from "../tables/layout.js";
-import { encodeState } from "./state-codec.js";
-import type { StoredRow, TableRows } from "./rows.js";
+import { dropMeta, writeMeta } from "../tables/layout.ts";
+import { encodeState } from "./state-codec.ts";
+import type { StoredRow, TableRows } from "./rows.ts";
 
 export interface KeptRow {
   /** The name of its entry in `_patina_meta`, which is a key/value table. */

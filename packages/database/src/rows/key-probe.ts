@@ -5,9 +5,9 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { isStoredAsIs } from "../tables/affinity.js";
-import type { Table } from "../tables/layout.js";
-import { quoteName } from "../sql/tokens.js";
+import { isStoredAsIs } from "../tables/affinity.ts";
+import type { Table } from "../tables/layout.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 export class KeyProbe {
   readonly #db: Database;

@@ -6,9 +6,9 @@
  * the stored spelling, and a replicated row that wins brings its own.
  */
 import { compareStamps, type SqlValue, type Stamp } from "@patina/base";
-import type { Affinity } from "../tables/affinity.js";
-import type { Table } from "../tables/layout.js";
-import { decodeKey, encodeKey, rowId } from "./row-codec.js";
+import type { Affinity } from "../tables/affinity.ts";
+import type { Table } from "../tables/layout.ts";
+import { decodeKey, encodeKey, rowId } from "./row-codec.ts";
 
 /** One spelling of a key, as values and as their encoded form. */
 export interface SpelledKey {

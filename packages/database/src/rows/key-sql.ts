@@ -5,7 +5,7 @@
  * `k TEXT COLLATE NOCASE, PRIMARY KEY (k COLLATE BINARY)`. A plain `k = ?` would then find both 'a' and 'A', which are
  * two rows, and could not use the key's index.
  */
-import { quoteName } from "../sql/tokens.js";
+import { quoteName } from "../sql/tokens.ts";
 
 interface Operands {
   /** The table's name in the statement, if the columns need one. */

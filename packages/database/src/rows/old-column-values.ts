@@ -3,8 +3,8 @@
  * before the drop is erased. A later value that was still meant for the old column is only hidden: it moves from the
  * row's `values` to its `unknownColumns`, which are stored where no query sees them.
  */
-import { takeOutStaleValues } from "./stale-values.js";
-import type { DecodedState, Shape } from "./state-codec.js";
+import { takeOutStaleValues } from "./stale-values.ts";
+import type { DecodedState, Shape } from "./state-codec.ts";
 
 export function hideOrEraseValues(
   tableShape: Shape,

@@ -8,7 +8,7 @@
  */
 import type { HandoverStamp, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 export interface OwnershipMark {
   /** The hand-over timestamp: that of the last state which the current owner had seen when it took the row. */

@@ -3,13 +3,13 @@
  * write (SQL, whole objects, changes of owner) produces pending rows, which `LocalWriter` then checks and stores.
  */
 import type { ChangedRow, Hlc, OriginId, SqlValue } from "@patina/base";
-import { isSameValue } from "../tables/affinity.js";
-import type { UnknownColumn } from "./unknown-columns.js";
-import type { Table } from "../tables/layout.js";
-import type { OwnershipMark } from "./ownership-marks.js";
-import { rowHash } from "./row-codec.js";
-import type { HashedClock } from "./row-clock.js";
-import type { StoredRow, TableRows } from "./rows.js";
+import { isSameValue } from "../tables/affinity.ts";
+import type { UnknownColumn } from "./unknown-columns.ts";
+import type { Table } from "../tables/layout.ts";
+import type { OwnershipMark } from "./ownership-marks.ts";
+import { rowHash } from "./row-codec.ts";
+import type { HashedClock } from "./row-clock.ts";
+import type { StoredRow, TableRows } from "./rows.ts";
 
 /** One row of a local write. Build it field by field: a spread of this size costs a quarter of a write's time. */
 export interface PendingRow extends PendingOwnership {

@@ -6,9 +6,9 @@
  */
 import type { SqlValue } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
-import type { UnknownRow } from "./unknown-rows.js";
-import type { Table } from "../tables/layout.js";
-import { decodeState } from "./state-codec.js";
+import type { UnknownRow } from "./unknown-rows.ts";
+import type { Table } from "../tables/layout.ts";
+import { decodeState } from "./state-codec.ts";
 
 /** The index that a `Table` gives for a column that it does not have. Looking it up in an array yields undefined. */
 const NO_COLUMN = -1;

@@ -3,13 +3,13 @@ import { type Change, MalformedError, must, type SqlValue } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { addHash, BUCKETS, sumText } from "../log/digest.js";
-import { tableOf } from "../tables/layout.js";
-import { RecentChanges } from "../log/recent-changes.js";
-import { decodeBody, encodeBody, type RowChange } from "./body-codec.js";
-import { decodeKey, encodeKey, rowHash } from "./row-codec.js";
-import { decodeState, encodeState } from "./state-codec.js";
-import { parseSchema } from "../tables/schema.js";
+import { addHash, BUCKETS, sumText } from "../log/digest.ts";
+import { tableOf } from "../tables/layout.ts";
+import { RecentChanges } from "../log/recent-changes.ts";
+import { decodeBody, encodeBody, type RowChange } from "./body-codec.ts";
+import { decodeKey, encodeKey, rowHash } from "./row-codec.ts";
+import { decodeState, encodeState } from "./state-codec.ts";
+import { parseSchema } from "../tables/schema.ts";
 
 const table = (sql: string): ReturnType<typeof tableOf> => tableOf(must(parseSchema(sql).tables[0], "a table"));
 const T = table(

@@ -5,7 +5,7 @@
  */
 import { ByteReader, ByteWriter, readValue, type SqlValue, type Stamp, writeValue } from "@patina/base";
 import xxhash from "xxhash-wasm";
-import { copied, scratch } from "./scratch-writer.js";
+import { copied, scratch } from "./scratch-writer.ts";
 
 const xxh = await xxhash();
 const hashInput = new ByteWriter(4096);

@@ -10,23 +10,23 @@
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
-import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
-import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
-import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
-import { raiseAppTimestamp } from "./app-high.js";
-import { encodeKey } from "./row-codec.js";
-import type { DecodedState } from "./state-codec.js";
-import { quoteName } from "../sql/tokens.js";
-import { assertStoredText } from "./unicode.js";
-import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.js";
-import { KeyProbe } from "./key-probe.js";
-import { RoleColumns } from "./role-columns.js";
-import { type Clock, clockOf, type HashedClock } from "./row-clock.js";
-import { TableStatements } from "./table-statements.js";
-import { hasOtherSpellings, isSameSpelling, spelled, type SpelledKey } from "./key-spellings.js";
-import { keyOrder } from "./key-sql.js";
-import { sideSpelling } from "./side-spellings.js";
+import { isSameValue, isStoredAsIs } from "../tables/affinity.ts";
+import type { UnknownRows, UnknownRow } from "./unknown-rows.ts";
+import type { UnknownColumn, UnknownColumns } from "./unknown-columns.ts";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.ts";
+import { raiseAppTimestamp } from "./app-high.ts";
+import { encodeKey } from "./row-codec.ts";
+import type { DecodedState } from "./state-codec.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { assertStoredText } from "./unicode.ts";
+import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.ts";
+import { KeyProbe } from "./key-probe.ts";
+import { RoleColumns } from "./role-columns.ts";
+import { type Clock, clockOf, type HashedClock } from "./row-clock.ts";
+import { TableStatements } from "./table-statements.ts";
+import { hasOtherSpellings, isSameSpelling, spelled, type SpelledKey } from "./key-spellings.ts";
+import { keyOrder } from "./key-sql.ts";
+import { sideSpelling } from "./side-spellings.ts";
 
 export interface StoredRow {
   /** One value for each non-key column, in the table's order. The array may continue with the clock columns. */

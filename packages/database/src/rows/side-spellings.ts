@@ -1,9 +1,9 @@
 /** Finds and changes the spelling of a key in the side tables, which SQLite can only search by the key's bytes. */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import { hasOtherSpellings, isSameSpelling, type KeyShape, type SpelledKey, spellingsOf } from "./key-spellings.js";
-import { decodeKey, encodeKey } from "./row-codec.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import { hasOtherSpellings, isSameSpelling, type KeyShape, type SpelledKey, spellingsOf } from "./key-spellings.ts";
+import { decodeKey, encodeKey } from "./row-codec.ts";
 
 /** The side tables that hold a state of a row. */
 const STATE_TABLES = ["_patina_aside", "_patina_tombstones"];

@@ -5,11 +5,11 @@
  * A row from a peer keeps its timestamp, so `takeOutStaleValues` only separates those values from the rest. A local
  * write gives the row a new timestamp, which would make them look current, so `eraseStaleValues` deletes them.
  */
-import { isSameValue } from "../tables/affinity.js";
-import type { PendingRow } from "./pending-row.js";
-import { changedColumns } from "./rows.js";
-import { type DecodedState, encodeState, type Shape } from "./state-codec.js";
-import type { UnknownColumn } from "./unknown-columns.js";
+import { isSameValue } from "../tables/affinity.ts";
+import type { PendingRow } from "./pending-row.ts";
+import { changedColumns } from "./rows.ts";
+import { type DecodedState, encodeState, type Shape } from "./state-codec.ts";
+import type { UnknownColumn } from "./unknown-columns.ts";
 
 /** Returns a peer's row with defaults in its stale columns (`values`), and what was taken out (`staleValues`). */
 export function takeOutStaleValues(shape: Shape, decoded: DecodedState, isStale: (column: string) => boolean) {

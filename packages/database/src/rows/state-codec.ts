@@ -8,10 +8,10 @@
  * A column that the local table lacks is decoded as an "unknown column", and is encoded again with the others.
  */
 import { ByteReader, MalformedError, must, readValue, type SqlValue, writeValue } from "@patina/base";
-import type { UnknownColumn } from "./unknown-columns.js";
-import type { Table } from "../tables/layout.js";
-import { NAME_BYTES_MAX } from "../sqlite/limits.js";
-import { copied, scratch } from "./scratch-writer.js";
+import type { UnknownColumn } from "./unknown-columns.ts";
+import type { Table } from "../tables/layout.ts";
+import { NAME_BYTES_MAX } from "../sqlite/limits.ts";
+import { copied, scratch } from "./scratch-writer.ts";
 
 /** SQLite's default limit. */
 const STATE_COLUMNS_MAX = 2000;

@@ -6,10 +6,10 @@
  */
 import { must } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import { quoteName } from "../sql/tokens.js";
-import { keyEquals } from "./key-sql.js";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { keyEquals } from "./key-sql.ts";
 
 /** UPDATE statements are cached by the columns that they set. Clients typically use only a few combinations. */
 const UPDATES_CACHED_MAX = 64;

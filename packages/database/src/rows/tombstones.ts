@@ -5,11 +5,11 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Clock } from "./row-clock.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import type { Table } from "../tables/layout.js";
-import { encodeKey } from "./row-codec.js";
-import { sideSpelling } from "./side-spellings.js";
+import type { Clock } from "./row-clock.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import type { Table } from "../tables/layout.ts";
+import { encodeKey } from "./row-codec.ts";
+import { sideSpelling } from "./side-spellings.ts";
 
 export interface Tombstone extends Clock {
   /** The app of the deleted row. */

@@ -5,9 +5,9 @@
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Table } from "../tables/layout.js";
-import { quoteName } from "../sql/tokens.js";
-import { keyEquals } from "./key-sql.js";
+import type { Table } from "../tables/layout.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { keyEquals } from "./key-sql.ts";
 
 const REPLACEMENT = "\ufffd";
 

@@ -6,8 +6,8 @@
  */
 import { ByteReader, ByteWriter, readValue, type SqlValue, writeValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { SharedStatement } from "../sqlite/shared-statement.js";
-import { NAME_BYTES_MAX } from "../sqlite/limits.js";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
+import { NAME_BYTES_MAX } from "../sqlite/limits.ts";
 
 /** A column's name and the row's value in it. */
 export type UnknownColumn = readonly [column: string, value: SqlValue];

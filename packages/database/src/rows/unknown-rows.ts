@@ -5,8 +5,8 @@
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { HashedClock } from "./row-clock.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import type { HashedClock } from "./row-clock.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 export interface UnknownRow {
   /** The time (`hlc`), the writer and the hash of the row's last write. */

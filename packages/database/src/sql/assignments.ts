@@ -3,8 +3,8 @@
  * `a` with `?`, and `b` with `b + 1`. Callers use the pairs to check or convert values according to their column's
  * type. It works on tokens rather than a full parse, and leaves out whatever it cannot pair with certainty.
  */
-import { splitAt, tokensInParentheses, verbIndexOf } from "./clauses.js";
-import { isWord, nameOf, type Token } from "./tokens.js";
+import { splitAt, tokensInParentheses, verbIndexOf } from "./clauses.ts";
+import { isWord, nameOf, type Token } from "./tokens.ts";
 
 type Tokens = readonly Token[];
 

@@ -7,11 +7,11 @@
  * Cost is measured in copies: how many times a statement may copy one value for a row. For example, `a || a` makes two.
  */
 import { sizeOfValue, type SqlValue, type Statement } from "@patina/base";
-import { literalText, type TextOf, UNBOUNDED } from "./cost.js";
-import { numberParameters } from "./parameters.js";
-import { type Token, tokenize } from "./tokens.js";
-import type { FindTarget } from "./write-statement.js";
-import { maxValueCopiesOfWrite } from "./write-cost.js";
+import { literalText, type TextOf, UNBOUNDED } from "./cost.ts";
+import { numberParameters } from "./parameters.ts";
+import { type Token, tokenize } from "./tokens.ts";
+import type { FindTarget } from "./write-statement.ts";
+import { maxValueCopiesOfWrite } from "./write-cost.ts";
 
 type Tokens = readonly Token[];
 

@@ -3,7 +3,7 @@
  * of writes and the planner of live queries use these functions. They do not validate the syntax, which is left to
  * SQLite.
  */
-import { isWord, type Token } from "./tokens.js";
+import { isWord, type Token } from "./tokens.ts";
 
 type Tokens = readonly Token[];
 

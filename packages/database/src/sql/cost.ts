@@ -6,8 +6,8 @@
  * and `hex(a)` counts as four, because its result is longer than `a`. The lists below group SQLite's functions by this
  * growth. Subqueries, and functions that this file does not know, cost UNBOUNDED.
  */
-import { tokensInParentheses, splitAtCommas } from "./clauses.js";
-import { foldName, isWord, nameOf, type Token } from "./tokens.js";
+import { tokensInParentheses, splitAtCommas } from "./clauses.ts";
+import { foldName, isWord, nameOf, type Token } from "./tokens.ts";
 
 type Tokens = readonly Token[];
 

@@ -3,7 +3,7 @@
  * position, so the schema parser uses this to point the user to the mistake in a schema file.
  */
 import { AppError, textPositionOf } from "@patina/base";
-import type { Token } from "./tokens.js";
+import type { Token } from "./tokens.ts";
 
 /**
  * Runs `work`, and rethrows its error with a position. That is the position of the token which SQLite's message quotes,

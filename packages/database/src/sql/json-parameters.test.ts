@@ -1,10 +1,10 @@
 /** What `2.0` and a list of small numbers mean in each place of a statement. */
 import type { SqlValue } from "@patina/base";
 import { expect, test } from "vitest";
-import { tableOf } from "../tables/layout.js";
-import { parseSystemTable } from "../tables/schema.js";
-import { sinksOfAssignments } from "../write/typed-values.js";
-import { JsonParameters } from "./json-parameters.js";
+import { tableOf } from "../tables/layout.ts";
+import { parseSystemTable } from "../tables/schema.ts";
+import { sinksOfAssignments } from "../write/typed-values.ts";
+import { JsonParameters } from "./json-parameters.ts";
 
 const BYTES = Uint8Array.of(2, 4);
 const REFUSED = "refused";

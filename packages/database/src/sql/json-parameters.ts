@@ -8,9 +8,9 @@
  * If a statement may need both meanings, it is refused.
  */
 import { AppError, type SqlValue, type Statement } from "@patina/base";
-import { Flow, type FlowColumns, ParameterFlows } from "./parameter-flow.js";
-import { mapParameters, numberParameters } from "./parameters.js";
-import { type Token, tokenize } from "./tokens.js";
+import { Flow, type FlowColumns, ParameterFlows } from "./parameter-flow.ts";
+import { mapParameters, numberParameters } from "./parameters.ts";
+import { type Token, tokenize } from "./tokens.ts";
 
 /** Quick tests of the SQL, which spare most statements the analysis. */
 const MAY_COMPUTE = /[-+*/%]/;

@@ -2,7 +2,7 @@
  * Groups a statement's tokens into a tree in which every operand is one node: a literal, a qualified name, a call, a
  * CASE or something in parentheses. It knows nothing of precedence or clauses, and assumes that SQLite accepts the text.
  */
-import { foldName, type Token } from "./tokens.js";
+import { foldName, type Token } from "./tokens.ts";
 
 export interface OutlineNode {
   readonly kind: "keyword" | "operator" | "name" | "value" | "call" | "group";

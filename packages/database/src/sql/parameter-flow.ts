@@ -2,8 +2,8 @@
  * Follows a parameter's value through a statement: outwards through arithmetic, parentheses, CASE and the functions that
  * pass it on, and from an alias to its uses. In `SET s = abs(n / ?)`, the value is divided, and ends in the column `s`.
  */
-import { type OutlineNode, outlineOf } from "./outline.js";
-import type { Token } from "./tokens.js";
+import { type OutlineNode, outlineOf } from "./outline.ts";
+import type { Token } from "./tokens.ts";
 
 /**
  * Where a value ends:

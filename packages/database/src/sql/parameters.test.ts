@@ -2,7 +2,7 @@
 import type { Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { bindable } from "./parameters.js";
+import { bindable } from "./parameters.ts";
 
 const db = new Database(":memory:");
 afterAll(() => db.close());

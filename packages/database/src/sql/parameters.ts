@@ -4,7 +4,7 @@
  * accepts a list only for plain `?`, and needs an object for the other forms.
  */
 import { AppError, type SqlValue, type Statement } from "@patina/base";
-import { type Token, tokenize } from "./tokens.js";
+import { type Token, tokenize } from "./tokens.ts";
 
 export interface Parameters {
   /** Maps each parameter's number to its name: `x` for `:x`, `3` for `?3`, and undefined for a plain `?`. */

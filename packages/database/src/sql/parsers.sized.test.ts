@@ -2,17 +2,17 @@
 import { must } from "@patina/base";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { tableOf } from "../tables/layout.js";
-import { parseSchema } from "../tables/schema.js";
-import { assignmentsOf } from "./assignments.js";
-import { CheapWrites } from "./cheap-writes.js";
-import { tokensInParentheses } from "./clauses.js";
-import { maxValueCopies } from "./cost.js";
-import { numberParameters } from "./parameters.js";
-import { assertReadStatement } from "./read-statement.js";
-import { assertNoSecretTables } from "./secrets.js";
-import { tokenize } from "./tokens.js";
-import { rewriteWrite } from "./write-statement.js";
+import { tableOf } from "../tables/layout.ts";
+import { parseSchema } from "../tables/schema.ts";
+import { assignmentsOf } from "./assignments.ts";
+import { CheapWrites } from "./cheap-writes.ts";
+import { tokensInParentheses } from "./clauses.ts";
+import { maxValueCopies } from "./cost.ts";
+import { numberParameters } from "./parameters.ts";
+import { assertReadStatement } from "./read-statement.ts";
+import { assertNoSecretTables } from "./secrets.ts";
+import { tokenize } from "./tokens.ts";
+import { rewriteWrite } from "./write-statement.ts";
 
 const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a INTEGER NOT NULL DEFAULT (1) CHECK (a > 0), b TEXT AS (a || 'x'));
   CREATE INDEX i ON t (a); CREATE VIEW v AS SELECT a FROM t;`;

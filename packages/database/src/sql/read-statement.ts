@@ -6,8 +6,8 @@
  * compiled statement.
  */
 import { AppError } from "@patina/base";
-import { verbIndexOf } from "./clauses.js";
-import { isWord, tokenize } from "./tokens.js";
+import { verbIndexOf } from "./clauses.ts";
+import { isWord, tokenize } from "./tokens.ts";
 
 /** Throws `sql-not-allowed` unless `sql` is one SELECT. Does not check whether it compiles. */
 export function assertReadStatement(sql: string): void {

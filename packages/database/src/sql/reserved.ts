@@ -4,7 +4,7 @@
  * SQL could, for example, overwrite the timestamps on which replication depends.
  */
 import { AppError, messageOf } from "@patina/base";
-import { replaceTokens, type Token, tokenize } from "./tokens.js";
+import { replaceTokens, type Token, tokenize } from "./tokens.ts";
 
 export const RESERVED_PREFIX = "_patina_";
 

@@ -1,5 +1,5 @@
 /** The names by which SQL refers to a row id, unless a column has the same name. */
-import { namesIn, type Token } from "./tokens.js";
+import { namesIn, type Token } from "./tokens.ts";
 
 const ROWID_NAME = /^(rowid|oid|_rowid_)$/i;
 /** SQLite's messages for a column that does not exist. The name may be quoted or qualified. */

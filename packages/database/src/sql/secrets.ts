@@ -3,8 +3,8 @@
  * the queries of all other clients are checked here before they run. (The type `Token` is a token of SQL text.)
  */
 import { AppError } from "@patina/base";
-import { RESERVED_PREFIX } from "./reserved.js";
-import { eachToken, foldName, nameOf, type Token } from "./tokens.js";
+import { RESERVED_PREFIX } from "./reserved.ts";
+import { eachToken, foldName, nameOf, type Token } from "./tokens.ts";
 
 /** The tokens' view and rows, and the tables that can hold their keys or values in encoded form. */
 const SECRET = new Set(

@@ -1,8 +1,8 @@
 /** Users' SQL: how writes are rewritten, which writes are refused, and what counts as a query. */
 import { AppError } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { assertReadStatement } from "./read-statement.js";
-import { rewriteWrite, type WriteTarget } from "./write-statement.js";
+import { assertReadStatement } from "./read-statement.ts";
+import { rewriteWrite, type WriteTarget } from "./write-statement.ts";
 
 const targets: WriteTarget[] = [
   { name: "t", rowsTable: "_patina_rows_t", insertColumns: ["id", "a"] },

@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { isWord, nameOf, quoteName, statementsOf, tokenize } from "./tokens.js";
+import { isWord, nameOf, quoteName, statementsOf, tokenize } from "./tokens.ts";
 
 const shown = (sql: string): string[] => tokenize(sql).map(({ kind, text }) => `${kind} ${text}`);
 

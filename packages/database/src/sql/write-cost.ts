@@ -5,10 +5,10 @@
  * The cost is how many times the statement may copy one value, since copies take both time and memory. For example,
  * `a || a` makes two copies. A statement that reads other rows, or exceeds a limit below, costs `UNBOUNDED`.
  */
-import { tokensInParentheses, splitAtCommas } from "./clauses.js";
-import { COPIES_MAX, maxValueCopies, type TextOf, UNBOUNDED } from "./cost.js";
-import { isWord, type Token } from "./tokens.js";
-import { type FindTarget, targetOf } from "./write-statement.js";
+import { tokensInParentheses, splitAtCommas } from "./clauses.ts";
+import { COPIES_MAX, maxValueCopies, type TextOf, UNBOUNDED } from "./cost.ts";
+import { isWord, type Token } from "./tokens.ts";
+import { type FindTarget, targetOf } from "./write-statement.ts";
 
 type Tokens = readonly Token[];
 

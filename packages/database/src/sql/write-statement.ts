@@ -12,9 +12,9 @@
  * SQLite would otherwise expect values for the extra columns.
  */
 import { AppError } from "@patina/base";
-import { verbIndexOf } from "./clauses.js";
-import { assertNoReservedNames, isReserved, reservedNameError } from "./reserved.js";
-import { isWord, nameOf, quoteName, type Token, tokenize } from "./tokens.js";
+import { verbIndexOf } from "./clauses.ts";
+import { assertNoReservedNames, isReserved, reservedNameError } from "./reserved.ts";
+import { isWord, nameOf, quoteName, type Token, tokenize } from "./tokens.ts";
 
 /** The table with the rows, and the columns that an INSERT without a column list means. */
 export interface WriteTarget {

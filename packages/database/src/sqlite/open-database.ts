@@ -6,7 +6,7 @@
 import { chmodSync, statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import type { DatabaseLimits } from "./limits.js";
+import type { DatabaseLimits } from "./limits.ts";
 
 /**
  * The page size of a new file. An existing file keeps its page size, and every release can read any size. Even the

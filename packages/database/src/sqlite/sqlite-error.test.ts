@@ -2,7 +2,7 @@
 import { type Change, must, type SqlValue, type WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT);";

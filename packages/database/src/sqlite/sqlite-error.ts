@@ -5,8 +5,8 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import { missingRowid } from "../sql/rowid-names.js";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import { missingRowid } from "../sql/rowid-names.ts";
 
 const FATAL = /^SQLITE_(FULL|IOERR|CORRUPT|NOTADB|READONLY|CANTOPEN|NOMEM)/;
 const NO_MEMORY = /^SQLITE_(NOMEM|IOERR_NOMEM)/;

@@ -4,7 +4,7 @@
  * they are next needed.
  */
 import type { Database } from "@patina/sqlite";
-import { quoteName } from "../sql/tokens.js";
+import { quoteName } from "../sql/tokens.ts";
 
 /** Call it before and after a schema change. */
 export function dropTemporaryObjects(db: Database): void {

@@ -3,7 +3,7 @@
  * because each of these takes many times the memory of the text itself.
  */
 import { AppError } from "@patina/base";
-import { defaultDatabaseLimits } from "./limits.js";
+import { defaultDatabaseLimits } from "./limits.ts";
 
 /** Throws `bad-request` if the text is longer than `bytesMax` bytes. */
 export function assertShortSql(sql: string, bytesMax = defaultDatabaseLimits.sqlBytesMax): void {

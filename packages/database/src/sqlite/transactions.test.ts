@@ -1,8 +1,8 @@
 /** What another connection sees of a transaction: the work and its mirrors are committed together or not at all. */
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
-import { Scratch } from "../testing/scratch-database.js";
-import { type Mirror, Transactions } from "./transactions.js";
+import { Scratch } from "../testing/scratch-database.ts";
+import { type Mirror, Transactions } from "./transactions.ts";
 
 const scratch = new Scratch("transactions");
 afterAll(() => scratch.remove());

@@ -6,8 +6,8 @@
  * also makes all earlier NORMAL transactions durable.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { SharedStatement } from "./shared-statement.js";
-import { isFatal, transactionError } from "./sqlite-error.js";
+import { SharedStatement } from "./shared-statement.ts";
+import { isFatal, transactionError } from "./sqlite-error.ts";
 
 /** `FULL` survives a power loss, `NORMAL` only a crash of the process. */
 export type Durability = "FULL" | "NORMAL";

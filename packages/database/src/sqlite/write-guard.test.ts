@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { expect, test } from "vitest";
-import { WriteGuard } from "./write-guard.js";
+import { WriteGuard } from "./write-guard.ts";
 
 test("a store that failed refuses every later write with the same error, without trying it", () => {
   const guard = new WriteGuard("/there/is/no/such.db", 0);

@@ -5,7 +5,7 @@
  */
 import { statSync } from "node:fs";
 import { AppError } from "@patina/base";
-import { type DiskTrouble, transactionError, classifyDiskFailure } from "./sqlite-error.js";
+import { type DiskTrouble, transactionError, classifyDiskFailure } from "./sqlite-error.ts";
 
 /**
  * While the write-ahead log is far below its limit, its size is checked only once per this many writes. A check costs a

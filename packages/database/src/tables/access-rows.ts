@@ -7,10 +7,10 @@
  * `parts`. The kind's `details` encodes and decodes the JSON.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
-import { ACCESS_RECORDS, type AccessKind } from "../records/access-records.js";
-import { RECORD_TABLES } from "../records/cluster-records.js";
-import type { RecordKind } from "../records/kind.js";
-import { rowsTable } from "./layout.js";
+import { ACCESS_RECORDS, type AccessKind } from "../records/access-records.ts";
+import { RECORD_TABLES } from "../records/cluster-records.ts";
+import type { RecordKind } from "../records/kind.ts";
+import { rowsTable } from "./layout.ts";
 
 interface Reader {
   read(sql: string, params?: readonly SqlValue[]): readonly (readonly unknown[])[];

@@ -5,9 +5,9 @@
  *   -- @app app_id        the column with each row's app
  *   -- @owner worker_id   the column with the only worker that may write the row
  */
-import { isStoredAsIs } from "./affinity.js";
-import type { Column } from "./column-schema.js";
-import { type CreateStatement, schemaError } from "./schema-statement.js";
+import { isStoredAsIs } from "./affinity.ts";
+import type { Column } from "./column-schema.ts";
+import { type CreateStatement, schemaError } from "./schema-statement.ts";
 
 /** `sql` is the text of the whole schema. Throws `schema-invalid` if an annotation names an unsuitable column. */
 export function readAnnotations(

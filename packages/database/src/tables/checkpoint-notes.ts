@@ -5,9 +5,9 @@
  */
 import type { RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** A system table, which users cannot write to. */
 export const CHECKPOINTS_TABLE: TableSchema = parseSystemTable(

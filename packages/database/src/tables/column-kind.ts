@@ -3,7 +3,7 @@
  * SQLite only looks for a few substrings in a type's name, so it treats STRING, UUID and JSON as numeric, and POINT as
  * an integer. The resulting kind decides how users' values for the column are validated.
  */
-import type { Column } from "./column-schema.js";
+import type { Column } from "./column-schema.ts";
 
 /**
  * `time` holds dates as text or as numbers. `json` and `other` hold text, which SQLite turns into a number if it looks

@@ -5,10 +5,10 @@
  */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isReserved } from "../sql/reserved.js";
-import { isWord, tokenize } from "../sql/tokens.js";
-import { type Affinity, affinityOf } from "./affinity.js";
-import { executeSchemaSql, schemaError } from "./schema-statement.js";
+import { isReserved } from "../sql/reserved.ts";
+import { isWord, tokenize } from "../sql/tokens.ts";
+import { type Affinity, affinityOf } from "./affinity.ts";
+import { executeSchemaSql, schemaError } from "./schema-statement.ts";
 
 export interface Column {
   readonly name: string;

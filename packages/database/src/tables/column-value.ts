@@ -13,7 +13,7 @@ import {
   type SqlValue,
   valueToJson,
 } from "@patina/base";
-import type { ColumnKind } from "./column-kind.js";
+import type { ColumnKind } from "./column-kind.ts";
 
 export interface TypedColumn {
   readonly name: string;

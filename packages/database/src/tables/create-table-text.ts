@@ -3,8 +3,8 @@
  * `CREATE TABLE t (id TEXT, n INT, CHECK (n > 0)) STRICT` has the column definitions `id TEXT` and `n INT`, the check
  * `CHECK ( N > 0 )`, and the option `STRICT`. A token's `depth` is the number of parentheses around it.
  */
-import { isWord, nameOf, type Token } from "../sql/tokens.js";
-import type { CreateStatement } from "./schema-statement.js";
+import { isWord, nameOf, type Token } from "../sql/tokens.ts";
+import type { CreateStatement } from "./schema-statement.ts";
 
 /** The parts of a column list, split at its commas. */
 interface TableParts {

@@ -1,9 +1,9 @@
 /** The record of events in a real database: its order, its limit, and what it leaves untouched. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { RowWrite } from "@patina/base";
-import { EVENT_TEXT_CHARS_MAX } from "../records/detail-codecs.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { EVENT_TEXT_CHARS_MAX } from "../records/detail-codecs.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 import {
   EVENT_ROWS,
   eventEndRow,
@@ -13,8 +13,8 @@ import {
   readEvent,
   readEvents,
   surplusEventDeletions,
-} from "./events.js";
-import { outageRow, readOutages } from "./outages.js";
+} from "./events.ts";
+import { outageRow, readOutages } from "./outages.ts";
 
 const NOW = 1_800_000_000_000;
 const ALL = { sinceMs: 0, action: undefined, limit: 2 * EVENTS_MAX };

@@ -10,10 +10,10 @@
  * The digest leaves that table out, so a restore can record its own event and still match its checkpoint.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
-import { eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
-import { rowsTable } from "./layout.js";
-import { MEMBERS_TABLE_NAME } from "./members.js";
-import type { EventDetails } from "../records/detail-codecs.js";
+import { eventField as field, MEMBER_RECORDS } from "../records/cluster-records.ts";
+import { rowsTable } from "./layout.ts";
+import { MEMBERS_TABLE_NAME } from "./members.ts";
+import type { EventDetails } from "../records/detail-codecs.ts";
 
 /** The possible outcomes. If agents have recorded several for one operation, the first in this list is reported. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;

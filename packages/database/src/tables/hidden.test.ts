@@ -1,9 +1,9 @@
 /** Hidden tables and columns keep their data and restrict no write. Which names a schema may use, hide and drop. */
 import { AppError, type Change, must, Ranges, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { decodeBody } from "../rows/body-codec.js";
-import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { decodeBody } from "../rows/body-codec.ts";
+import { openTestDatabase, ScratchNodes } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const BASE = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, m INTEGER);";

@@ -10,13 +10,13 @@
  */
 import { must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { type Table, tableOf } from "./layout.js";
-import type { Column } from "./column-schema.js";
-import { parseSchema, type Schema } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
-import { SYSTEM_TABLES } from "./system-tables.js";
-import { quoteName } from "../sql/tokens.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import { type Table, tableOf } from "./layout.ts";
+import type { Column } from "./column-schema.ts";
+import { parseSchema, type Schema } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
+import { SYSTEM_TABLES } from "./system-tables.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 /** Stored in place of a column's name if the whole table is hidden. */
 export const WHOLE_TABLE = "";

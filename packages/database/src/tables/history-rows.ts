@@ -10,8 +10,8 @@
  */
 import type { Hlc, NodeId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { quoteName } from "../sql/tokens.js";
-import { HLC_COLUMN, rowsTable } from "./layout.js";
+import { quoteName } from "../sql/tokens.ts";
+import { HLC_COLUMN, rowsTable } from "./layout.ts";
 
 interface HistoryRow {
   readonly version: number;

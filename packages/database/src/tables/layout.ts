@@ -25,14 +25,14 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Affinity } from "./affinity.js";
-import { kindOf } from "./column-kind.js";
-import type { TypedColumn } from "./column-value.js";
-import { foldName } from "../sql/tokens.js";
-import type { Column } from "./column-schema.js";
-import type { TableSchema } from "./table-schema.js";
-import { RESERVED_PREFIX } from "../sql/reserved.js";
-import { SharedStatement } from "../sqlite/shared-statement.js";
+import type { Affinity } from "./affinity.ts";
+import { kindOf } from "./column-kind.ts";
+import type { TypedColumn } from "./column-value.ts";
+import { foldName } from "../sql/tokens.ts";
+import type { Column } from "./column-schema.ts";
+import type { TableSchema } from "./table-schema.ts";
+import { RESERVED_PREFIX } from "../sql/reserved.ts";
+import { SharedStatement } from "../sqlite/shared-statement.ts";
 
 /** The version of this layout. An agent refuses a file with any other number. */
 export const FORMAT = 2;

@@ -17,10 +17,10 @@
  */
 import { type DbId, type Hlc, hlcToMs, type NodeId, originId, type OriginId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { MEMBER_RECORDS } from "../records/cluster-records.js";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { MEMBER_RECORDS } from "../records/cluster-records.ts";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** A system table, which users cannot write to. */
 export const MEMBERS_TABLE: TableSchema = parseSystemTable(

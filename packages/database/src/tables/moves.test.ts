@@ -3,13 +3,13 @@ import { afterAll, beforeEach, expect, test } from "vitest";
 import type { WriteOutcome } from "@patina/base";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { Database } from "@patina/sqlite";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { moveTableOut } from "../migration/move-data.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
-import { tableOf } from "./layout.js";
-import { WORKERS_TABLE } from "./workers.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { moveTableOut } from "../migration/move-data.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
+import { tableOf } from "./layout.ts";
+import { WORKERS_TABLE } from "./workers.ts";
 
 const SCHEMA = `-- @app app
   -- @owner worker

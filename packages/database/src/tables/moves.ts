@@ -7,9 +7,9 @@ import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
 import { blocksNewRow, type StoredNote } from "@patina/moves";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** A system table, which users cannot write to. */
 export const MOVES_TABLE: TableSchema = parseSystemTable(

@@ -4,12 +4,12 @@
  * version that erases such data, for `patina schema drop`. Both take the `history` of versions, latest first.
  */
 import { AppError, type NodeId } from "@patina/base";
-import type { HiddenName } from "./hidden.js";
-import type { SchemaVersion } from "./schema-history.js";
-import { assertChangeSize, assertSchemaSize } from "./schema-limits.js";
-import { planSchema, type SchemaPlan } from "./schema-plan.js";
-import { assertAdditive, assertUsable } from "./schema-rules.js";
-import { parseSchema, type Schema } from "./schema.js";
+import type { HiddenName } from "./hidden.ts";
+import type { SchemaVersion } from "./schema-history.ts";
+import { assertChangeSize, assertSchemaSize } from "./schema-limits.ts";
+import { planSchema, type SchemaPlan } from "./schema-plan.ts";
+import { assertAdditive, assertUsable } from "./schema-rules.ts";
+import { parseSchema, type Schema } from "./schema.ts";
 
 /**
  * Builds the next version from a schema text. `next` is undefined if the text changes nothing. The operator must

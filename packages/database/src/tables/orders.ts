@@ -6,11 +6,11 @@
 import type { ChangedRow, RowWrite } from "@patina/base";
 import { LocalApps, type OrderDetails, type OrderKind, type Orders, WHOLE_REGION } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { ORDER_RECORDS } from "../records/cluster-records.js";
-import type { DetailsCodec } from "../records/kind.js";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { ORDER_RECORDS } from "../records/cluster-records.ts";
+import type { DetailsCodec } from "../records/kind.ts";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /**
  * A system table, which users cannot write to. A cancelled order keeps its row with `active = 0`, and `at` makes each

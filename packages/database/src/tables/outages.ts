@@ -4,10 +4,10 @@
  */
 import type { RowWrite } from "@patina/base";
 import type { Outage } from "@patina/endpoints";
-import { MEMBER_RECORDS } from "../records/cluster-records.js";
-import { eventRow, type Read } from "./events.js";
-import { rowsTable } from "./layout.js";
-import { MEMBERS_TABLE_NAME } from "./members.js";
+import { MEMBER_RECORDS } from "../records/cluster-records.ts";
+import { eventRow, type Read } from "./events.ts";
+import { rowsTable } from "./layout.ts";
+import { MEMBERS_TABLE_NAME } from "./members.ts";
 
 export type OutageKind = "worker" | "region";
 

@@ -1,7 +1,7 @@
 /** Which machine tables a placement view hides. */
 import { expect, test } from "vitest";
-import { unpublishedTablesWarning } from "./placement-view.js";
-import { parseSchema } from "./schema.js";
+import { unpublishedTablesWarning } from "./placement-view.ts";
+import { parseSchema } from "./schema.ts";
 
 const table = (name: string): string =>
   `-- @app app\nCREATE TABLE ${name} (id TEXT NOT NULL PRIMARY KEY, app TEXT, address TEXT);\n`;

@@ -2,9 +2,9 @@
  * Finds machine tables that a schema's own placement view does not read. The apps in such a table are never published,
  * so both `patina schema apply` and `patina status` warn about it.
  */
-import { foldName, nameOf, tokenize } from "../sql/tokens.js";
-import { machineTablesOf } from "./schema-plan.js";
-import type { Schema } from "./schema.js";
+import { foldName, nameOf, tokenize } from "../sql/tokens.ts";
+import { machineTablesOf } from "./schema-plan.ts";
+import type { Schema } from "./schema.ts";
 
 /** The view has a row `app, class` for each app of the region. Users can define their own. */
 export const PLACEMENT_VIEW = "app_placement";

@@ -7,9 +7,9 @@
 import type { RowWrite } from "@patina/base";
 import type { RegistrarState } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** `source` is the registrar's name, such as `docker`. `boot` is the boot id of the worker's operating system. */
 export const REGISTRARS_TABLE: TableSchema = parseSystemTable(

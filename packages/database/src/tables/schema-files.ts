@@ -3,8 +3,8 @@
  * The files are used only until a schema has been applied to the cluster. The database adopts them if they neither
  * remove nor redefine a table or column. Otherwise it keeps its own schema, and ignores the files entirely.
  */
-import type { Schema } from "./schema.js";
-import { isAnnotation, planSchema } from "./schema-plan.js";
+import type { Schema } from "./schema.ts";
+import { isAnnotation, planSchema } from "./schema-plan.ts";
 
 /** The most names that a message lists for each kind of difference. */
 const NAMED_MAX = 8;

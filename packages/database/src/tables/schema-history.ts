@@ -8,11 +8,11 @@
  */
 import type { Hlc, NodeId, RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { readMeta } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
-import { readHistoryRows } from "./history-rows.js";
-import { type DropEvent, eventInRecord, eventsInVersions } from "./drop-events.js";
+import { readMeta } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
+import { readHistoryRows } from "./history-rows.ts";
+import { type DropEvent, eventInRecord, eventsInVersions } from "./drop-events.ts";
 
 /** A system table, which users cannot write to. */
 export const SCHEMAS_TABLE: TableSchema = parseSystemTable(

@@ -4,10 +4,10 @@
  * limit keeps its schema, and may change it as long as it does not grow.
  */
 import { AppError } from "@patina/base";
-import { isWord, statementsOf, tokenize } from "../sql/tokens.js";
-import { defaultDatabaseLimits, NAME_BYTES_MAX } from "../sqlite/limits.js";
-import type { Schema } from "./schema.js";
-import { isAnnotation, type SchemaPlan } from "./schema-plan.js";
+import { isWord, statementsOf, tokenize } from "../sql/tokens.ts";
+import { defaultDatabaseLimits, NAME_BYTES_MAX } from "../sqlite/limits.ts";
+import type { Schema } from "./schema.ts";
+import { isAnnotation, type SchemaPlan } from "./schema-plan.ts";
 
 export const schemaLimits = {
   tablesMax: 1024,

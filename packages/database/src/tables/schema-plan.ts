@@ -3,9 +3,9 @@
  * shown to the operator, and decides whether the change is allowed. Annotations are compared too. They are comments
  * above a table, such as `-- @app app_id`, which names the column with each row's app.
  */
-import { typeWarning } from "./column-kind.js";
-import type { NamedStatement, Schema } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { typeWarning } from "./column-kind.ts";
+import type { NamedStatement, Schema } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** Whether a name in a plan refers to an annotation. For example, `machines.@app` is that table's `-- @app` comment. */
 export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$/.test(name);

@@ -4,9 +4,9 @@
  * Changed definitions are rejected, because peers that have not adopted the change would still write the old form.
  */
 import { AppError } from "@patina/base";
-import { NAME_BYTES_MAX } from "../sqlite/limits.js";
-import { isAnnotation, type SchemaPlan } from "./schema-plan.js";
-import type { Schema } from "./schema.js";
+import { NAME_BYTES_MAX } from "../sqlite/limits.ts";
+import { isAnnotation, type SchemaPlan } from "./schema-plan.ts";
+import type { Schema } from "./schema.ts";
 
 /**
  * Throws `schema-destructive` if the plan changes a definition, or removes a name that is not in `ignored`. Ignored

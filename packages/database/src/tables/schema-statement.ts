@@ -4,8 +4,8 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { isReserved } from "../sql/reserved.js";
-import { isWord, nameOf, type Token } from "../sql/tokens.js";
+import { isReserved } from "../sql/reserved.ts";
+import { isWord, nameOf, type Token } from "../sql/tokens.ts";
 
 /** Only the `system` tables, which are Patina's own, may have reserved names such as `_patina_members`. */
 export type SchemaAuthor = "user" | "system";

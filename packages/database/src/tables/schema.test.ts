@@ -2,13 +2,13 @@
 import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { createEngineTables, tableOf } from "./layout.js";
-import { migrate } from "../migration/migrate.js";
-import { parseSchema } from "./schema.js";
-import { planSchema } from "./schema-plan.js";
-import { assertAdditive } from "./schema-rules.js";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { createEngineTables, tableOf } from "./layout.ts";
+import { migrate } from "../migration/migrate.ts";
+import { parseSchema } from "./schema.ts";
+import { planSchema } from "./schema-plan.ts";
+import { assertAdditive } from "./schema-rules.ts";
 
 const KEY = "id TEXT NOT NULL PRIMARY KEY";
 const defaultOf = (column: string, options = ""): unknown =>

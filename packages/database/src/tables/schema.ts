@@ -18,10 +18,10 @@
 import { createHash } from "node:crypto";
 import { must, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { withErrorPosition } from "../sql/error-position.js";
-import { statementsOf, tokenize } from "../sql/tokens.js";
-import { classifyStatement, executeSchemaSql, type SchemaAuthor } from "./schema-statement.js";
-import { readTable, type TableSchema } from "./table-schema.js";
+import { withErrorPosition } from "../sql/error-position.ts";
+import { statementsOf, tokenize } from "../sql/tokens.ts";
+import { classifyStatement, executeSchemaSql, type SchemaAuthor } from "./schema-statement.ts";
+import { readTable, type TableSchema } from "./table-schema.ts";
 
 export interface NamedStatement {
   readonly name: string;

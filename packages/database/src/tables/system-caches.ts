@@ -1,9 +1,9 @@
 /** Four system tables are cached in memory. This keeps the caches current after local and replicated writes. */
 import type { ChangedRow } from "@patina/base";
-import { type Members, MEMBERS_TABLE } from "./members.js";
-import { type MoveNotes, MOVES_TABLE } from "./moves.js";
-import { ORDERS, type WorkerOrders } from "./orders.js";
-import { type Workers, WORKERS_TABLE_NAME } from "./workers.js";
+import { type Members, MEMBERS_TABLE } from "./members.ts";
+import { type MoveNotes, MOVES_TABLE } from "./moves.ts";
+import { ORDERS, type WorkerOrders } from "./orders.ts";
+import { type Workers, WORKERS_TABLE_NAME } from "./workers.ts";
 
 interface SystemCaches {
   readonly members: Members;

@@ -3,11 +3,11 @@
  * it has run the CREATE TABLE in a scratch database. Most facts come from SQLite's pragmas, and the rest from the text.
  */
 import type { Database } from "@patina/sqlite";
-import { isWord, quoteName } from "../sql/tokens.js";
-import { readAnnotations } from "./annotations.js";
-import { type Column, type ColumnInfo, readColumn, type TableContext } from "./column-schema.js";
-import { splitColumnList, tableOptions } from "./create-table-text.js";
-import { type CreateStatement, schemaError } from "./schema-statement.js";
+import { isWord, quoteName } from "../sql/tokens.ts";
+import { readAnnotations } from "./annotations.ts";
+import { type Column, type ColumnInfo, readColumn, type TableContext } from "./column-schema.ts";
+import { splitColumnList, tableOptions } from "./create-table-text.ts";
+import { type CreateStatement, schemaError } from "./schema-statement.ts";
 
 export interface TableSchema {
   readonly name: string;

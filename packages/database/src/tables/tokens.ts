@@ -3,9 +3,9 @@
  * works at every agent, and revoking it takes effect everywhere. It also holds other access-control records, such as
  * revocations and join tokens.
  */
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** Users cannot write to this table. `hash` is the SHA-256 of the token, and `expires` is in Unix milliseconds. */
 export const TOKENS_TABLE: TableSchema = parseSystemTable(

@@ -5,10 +5,10 @@
  */
 import type { NodeId, RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { NAME_RECORDS } from "../records/cluster-records.js";
-import { rowsTable } from "./layout.js";
-import { parseSystemTable } from "./schema.js";
-import type { TableSchema } from "./table-schema.js";
+import { NAME_RECORDS } from "../records/cluster-records.ts";
+import { rowsTable } from "./layout.ts";
+import { parseSystemTable } from "./schema.ts";
+import type { TableSchema } from "./table-schema.ts";
 
 /** A system table, which users cannot write to. */
 export const WORKERS_TABLE: TableSchema = parseSystemTable(

@@ -1,6 +1,6 @@
 /** The writes of the crash tests, shared by the child that is killed and the parent that checks the result. */
 import { heldVersions, Ranges, type Rng, type SqlValue, type Write } from "@patina/base";
-import { ReplicatedDatabase } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.ts";
 
 const CRASH_SCHEMA = `
 CREATE TABLE groups (id TEXT NOT NULL PRIMARY KEY, grp INTEGER NOT NULL DEFAULT 0, v TEXT NOT NULL DEFAULT '', pad BLOB);

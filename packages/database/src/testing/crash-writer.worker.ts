@@ -11,8 +11,8 @@
  */
 import { writeSync } from "node:fs";
 import { Rng } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, pull } from "./crash-workload.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, pull } from "./crash-workload.ts";
 
 const say = (line: string): void => void writeSync(1, `${line}\n`);
 

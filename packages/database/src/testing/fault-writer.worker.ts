@@ -7,7 +7,7 @@
  */
 import { writeSync } from "node:fs";
 import { asAppError, Rng } from "@patina/base";
-import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore } from "./crash-workload.js";
+import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore } from "./crash-workload.ts";
 
 /** Changes of the other store, applied now and then until they run out. */
 const ARRIVALS = 500;

@@ -1,7 +1,7 @@
 /** The steps in a history of several stores, as fast-check draws them, and their execution. */
 import { must, type SqlValue, type Write } from "@patina/base";
 import * as fc from "fast-check";
-import type { Fleet, Node } from "./fleet.js";
+import type { Fleet, Node } from "./fleet.ts";
 
 export const FLEET_SCHEMA = `
 -- @app app

@@ -16,12 +16,12 @@ import {
   type RowWrite,
   type Write,
 } from "@patina/base";
-import { adoptImage } from "../adopt-image.js";
-import { takeImage } from "../files/image.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle, type OracleRow, idOf, readBody } from "./oracle.js";
-import { dbIdOf, openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
-import { Twin } from "./twin.js";
+import { adoptImage } from "../adopt-image.ts";
+import { takeImage } from "../files/image.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle, type OracleRow, idOf, readBody } from "./oracle.ts";
+import { dbIdOf, openTestDatabase, type Scratch, scrubbed } from "./scratch-database.ts";
+import { Twin } from "./twin.ts";
 
 export interface Node {
   readonly index: number;

@@ -9,8 +9,8 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import { decodeBody } from "../rows/body-codec.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
+import { decodeBody } from "../rows/body-codec.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
 
 export const clock = { wallMs: 1_790_000_000_000 };
 export const commit = (database: ReplicatedDatabase, write: Write): WriteOutcome =>

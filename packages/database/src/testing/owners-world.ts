@@ -14,9 +14,9 @@ import {
   type SqlValue,
   type Write,
 } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle, type OracleRow, idOf, isGreater, readBody } from "./oracle.js";
-import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle, type OracleRow, idOf, isGreater, readBody } from "./oracle.ts";
+import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.ts";
 
 const SCHEMA = `
 -- @owner worker

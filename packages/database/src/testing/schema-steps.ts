@@ -1,7 +1,7 @@
 /** Steps of tests that change schemas in several stores. */
 import { AppError, type Change, heldVersions, must, type SqlValue } from "@patina/base";
 import { expect } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
 
 const WALL = 1_790_000_000_000;
 let tick = 0;

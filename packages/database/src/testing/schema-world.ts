@@ -9,9 +9,9 @@
 import { deepEqual, equal, notEqual } from "node:assert/strict";
 import { copyFileSync } from "node:fs";
 import { heldVersions, type Hlc, must, NO_HOLDING, type RowWrite, type SqlValue, type Write } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle, idOf, textOf } from "./oracle.js";
-import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle, idOf, textOf } from "./oracle.ts";
+import { openTestDatabase, type Scratch, scrubbed } from "./scratch-database.ts";
 
 type Type = "text" | "number" | "plain";
 

@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { scrub } from "../check/scrub.js";
-import { ReplicatedDatabase } from "../replicated-database.js";
-import type { DatabaseOptions } from "../database-options.js";
+import { scrub } from "../check/scrub.ts";
+import { ReplicatedDatabase } from "../replicated-database.ts";
+import type { DatabaseOptions } from "../database-options.ts";
 
 /** tmpfs is ten times faster here, and the same to SQLite. Its files need not survive a crash. */
 const MEMORY = "/dev/shm";

@@ -6,8 +6,8 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { type Change, holds, must, type SqlValue, type Write } from "@patina/base";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { Oracle, idOf, textOf } from "./oracle.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { Oracle, idOf, textOf } from "./oracle.ts";
 
 export const WORLD_SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, v TEXT NOT NULL DEFAULT 'd', n INTEGER);";
 const WALL_MS = 1_790_000_000_000;

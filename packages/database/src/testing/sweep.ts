@@ -1,7 +1,7 @@
 /** Runs the cases of `sweep-cases.ts` on a database, and describes what it stores in a form that can be recorded. */
 import { type Change, must, type SqlValue, type Write, type WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import type { ReplicatedDatabase } from "../replicated-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
 import {
   ADDED_COLUMNS,
   BY_LITERAL,
@@ -12,7 +12,7 @@ import {
   type SweptTable,
   TABLES,
   VALUES,
-} from "./sweep-cases.js";
+} from "./sweep-cases.ts";
 
 const WALL_MS = 1_790_000_000_000;
 

@@ -4,7 +4,7 @@
  */
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
-import { type OracleRow, idOf, textOf } from "./oracle.js";
+import { type OracleRow, idOf, textOf } from "./oracle.ts";
 
 interface TwinTable {
   readonly name: string;

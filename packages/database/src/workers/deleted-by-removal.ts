@@ -4,9 +4,9 @@
  * A region removes a host that stays unreachable, and deletes its rows. If the host is still running, it writes those
  * rows back. It must not bring back a row that a user has deleted.
  */
-import type { KeptRow } from "../rows/kept-rows.js";
-import type { Clock } from "../rows/row-clock.js";
-import { type DropRecord, hashKey } from "./row-drop-records.js";
+import type { KeptRow } from "../rows/kept-rows.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import { type DropRecord, hashKey } from "./row-drop-records.ts";
 
 interface DeletedRow {
   /** Our copy of the row, from before its deletion. */

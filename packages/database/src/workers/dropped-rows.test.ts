@@ -2,10 +2,10 @@
 import { type Change, hlcFromMs, must, type RowWrite } from "@patina/base";
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { Database } from "@patina/sqlite";
-import { defaultDatabaseLimits } from "../sqlite/limits.js";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { deletionOf } from "./worker-rows.js";
+import { defaultDatabaseLimits } from "../sqlite/limits.ts";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { deletionOf } from "./worker-rows.ts";
 
 const SCHEMA = `-- @app app
 CREATE TABLE free (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, data BLOB);

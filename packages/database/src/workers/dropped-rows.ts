@@ -9,17 +9,17 @@
  */
 import type { RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { DatabaseContext } from "../engine.js";
-import { ORDER_RECORDS } from "../records/cluster-records.js";
-import { forgetKept, type KeptRow, keptRows } from "../rows/kept-rows.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { readMeta } from "../tables/layout.js";
-import { ORDERS } from "../tables/orders.js";
-import type { Workers } from "../tables/workers.js";
-import { RewritePolicy } from "./rewrite-policy.js";
-import { dropRecordsSince, hashKey } from "./row-drop-records.js";
-import { saveFormerRows } from "./save-former-rows.js";
-import { deletionOf, type WorkerRow, type WorkerRows } from "./worker-rows.js";
+import type { DatabaseContext } from "../engine.ts";
+import { ORDER_RECORDS } from "../records/cluster-records.ts";
+import { forgetKept, type KeptRow, keptRows } from "../rows/kept-rows.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { readMeta } from "../tables/layout.ts";
+import { ORDERS } from "../tables/orders.ts";
+import type { Workers } from "../tables/workers.ts";
+import { RewritePolicy } from "./rewrite-policy.ts";
+import { dropRecordsSince, hashKey } from "./row-drop-records.ts";
+import { saveFormerRows } from "./save-former-rows.ts";
+import { deletionOf, type WorkerRow, type WorkerRows } from "./worker-rows.ts";
 
 /** A saved row, and the write that brings it back. */
 export interface RowRewrite {

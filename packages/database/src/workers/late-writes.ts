@@ -11,14 +11,14 @@
  * A host is removed either by an operator or automatically. The two leave different records, which are checked in turn.
  */
 import { originNode } from "@patina/base";
-import type { DatabaseContext } from "../engine.js";
-import { ORDER_RECORDS } from "../records/cluster-records.js";
-import type { KeptRow } from "../rows/kept-rows.js";
-import type { Clock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
-import { ORDERS } from "../tables/orders.js";
-import type { Workers } from "../tables/workers.js";
-import { dropRecordsOfWorker, hashKey } from "./row-drop-records.js";
+import type { DatabaseContext } from "../engine.ts";
+import { ORDER_RECORDS } from "../records/cluster-records.ts";
+import type { KeptRow } from "../rows/kept-rows.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { ORDERS } from "../tables/orders.ts";
+import type { Workers } from "../tables/workers.ts";
+import { dropRecordsOfWorker, hashKey } from "./row-drop-records.ts";
 
 // An operator's removal is stored as two orders (rows of administrative state): the `removal` lists the removed nodes,
 // and a node's `clearing` stays active until that node has learned of its removal and deleted its rows.

@@ -8,18 +8,18 @@
  * - The region gave up on an unreachable host, usually this one, and deleted its rows (an "automatic removal").
  */
 import { holds, type RowWrite } from "@patina/base";
-import type { DatabaseContext } from "../engine.js";
-import type { KeptRow } from "../rows/kept-rows.js";
-import { decodeKey } from "../rows/row-codec.js";
-import { decodeState } from "../rows/state-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
-import type { Workers } from "../tables/workers.js";
-import { wasDeletedByRemoval } from "./deleted-by-removal.js";
-import { isLateWriteOfRemovedHost } from "./late-writes.js";
-import type { DropRecord } from "./row-drop-records.js";
-import type { WorkerRows } from "./worker-rows.js";
-import { writableValuesByColumn } from "./writable-values.js";
+import type { DatabaseContext } from "../engine.ts";
+import type { KeptRow } from "../rows/kept-rows.ts";
+import { decodeKey } from "../rows/row-codec.ts";
+import { decodeState } from "../rows/state-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import type { TableRows } from "../rows/rows.ts";
+import type { Workers } from "../tables/workers.ts";
+import { wasDeletedByRemoval } from "./deleted-by-removal.ts";
+import { isLateWriteOfRemovedHost } from "./late-writes.ts";
+import type { DropRecord } from "./row-drop-records.ts";
+import type { WorkerRows } from "./worker-rows.ts";
+import { writableValuesByColumn } from "./writable-values.ts";
 
 /** The write that brings the row back, `wait` if more changes must arrive first, or `forget` to discard the copy. */
 type Decision = RowWrite | "wait" | "forget";

@@ -5,10 +5,10 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { ORDER_RECORDS } from "../records/cluster-records.js";
-import { DROP_HASH_CHARS } from "../records/detail-codecs.js";
-import { hashOf, rowId } from "../rows/row-codec.js";
-import { ORDERS } from "../tables/orders.js";
+import { ORDER_RECORDS } from "../records/cluster-records.ts";
+import { DROP_HASH_CHARS } from "../records/detail-codecs.ts";
+import { hashOf, rowId } from "../rows/row-codec.ts";
+import { ORDERS } from "../tables/orders.ts";
 
 export interface DropRecord {
   /** The timestamp of the drop. */

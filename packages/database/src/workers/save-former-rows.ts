@@ -9,13 +9,13 @@
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { DatabaseContext } from "../engine.js";
-import { keepRowCopy } from "../rows/kept-rows.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { encodeState } from "../rows/state-codec.js";
-import type { TableRows } from "../rows/rows.js";
-import { quoteName } from "../sql/tokens.js";
-import { dropRecordsOfWorker, hashKey } from "./row-drop-records.js";
+import type { DatabaseContext } from "../engine.ts";
+import { keepRowCopy } from "../rows/kept-rows.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { dropRecordsOfWorker, hashKey } from "./row-drop-records.ts";
 
 export function saveFormerRows(former: Database, restored: DatabaseContext, worker: string): void {
   const { engine, plain: restoredDb } = restored;

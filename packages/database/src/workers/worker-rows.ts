@@ -7,14 +7,14 @@
  */
 import { hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
-import type { DatabaseContext } from "../engine.js";
-import { encodeKey } from "../rows/row-codec.js";
-import type { Clock } from "../rows/row-clock.js";
-import type { StoredRow, TableRows } from "../rows/rows.js";
-import type { WorkerOrders } from "../tables/orders.js";
-import type { Workers } from "../tables/workers.js";
-import { findRowsOfWorker, type FoundRow, hasRowChangedAfter } from "./worker-tables.js";
-import { writableValuesByColumn } from "./writable-values.js";
+import type { DatabaseContext } from "../engine.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import type { StoredRow, TableRows } from "../rows/rows.ts";
+import type { WorkerOrders } from "../tables/orders.ts";
+import type { Workers } from "../tables/workers.ts";
+import { findRowsOfWorker, type FoundRow, hasRowChangedAfter } from "./worker-tables.ts";
+import { writableValuesByColumn } from "./writable-values.ts";
 
 export interface WorkerRow extends Pick<FoundRow, "table" | "key" | "keyValues" | "hlc"> {
   /** The node ids, normally one, of the host that the row belongs to. Empty if no agent has ever had the name. */

@@ -3,10 +3,10 @@
  * table's `workerColumn` is the column that names each row's worker. Tables without such a column are skipped.
  */
 import type { Hlc, RowWrite, SqlValue } from "@patina/base";
-import type { DatabaseContext } from "../engine.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { quoteName } from "../sql/tokens.js";
-import type { Table } from "../tables/layout.js";
+import type { DatabaseContext } from "../engine.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { quoteName } from "../sql/tokens.ts";
+import type { Table } from "../tables/layout.ts";
 
 export interface FoundRow {
   readonly table: string;

@@ -1,6 +1,6 @@
 /** Converts a stored row into the form in which it can be written again. */
 import type { RowWrite, SqlValue } from "@patina/base";
-import type { TableRows } from "../rows/rows.js";
+import type { TableRows } from "../rows/rows.ts";
 
 /** Omits the columns that have left the schema, which cannot be written. */
 export function writableValuesByColumn(

@@ -9,13 +9,13 @@
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { ownerName } from "../rows/role-columns.js";
-import { clockOf, type HashedClock } from "../rows/row-clock.js";
-import { allowsSpellings, keyId } from "../rows/key-spellings.js";
-import { encodeKey } from "../rows/row-codec.js";
-import { assertKeyText } from "../rows/unicode.js";
-import { quoteName } from "../sql/tokens.js";
-import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
+import { ownerName } from "../rows/role-columns.ts";
+import { clockOf, type HashedClock } from "../rows/row-clock.ts";
+import { allowsSpellings, keyId } from "../rows/key-spellings.ts";
+import { encodeKey } from "../rows/row-codec.ts";
+import { assertKeyText } from "../rows/unicode.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { CLOCK_COLUMNS, type Table } from "../tables/layout.ts";
 
 /**
  * The SQL function to which each trigger passes an event, as a flat list: `kind, table index, ...key, ...details`.

@@ -4,17 +4,17 @@
  * values, so each row is read once, and compared with the hash in its previous clock.
  */
 import { AppError, must, type Statement } from "@patina/base";
-import type { Origins } from "../log/origins.js";
-import { hasOtherSpellings, isSameSpelling } from "../rows/key-spellings.js";
-import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
-import { type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
-import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
-import { encodeState } from "../rows/state-codec.js";
-import { assertUnicode } from "../rows/unicode.js";
-import { bindable } from "../sql/parameters.js";
-import type { Capture, TouchedRow } from "./capture.js";
-import type { StatementCache } from "./statement-cache.js";
-import type { WriteCounter } from "./write-counter.js";
+import type { Origins } from "../log/origins.ts";
+import { hasOtherSpellings, isSameSpelling } from "../rows/key-spellings.ts";
+import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.ts";
+import { type HashedClock, UNSTAMPED } from "../rows/row-clock.ts";
+import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { assertUnicode } from "../rows/unicode.ts";
+import { bindable } from "../sql/parameters.ts";
+import type { Capture, TouchedRow } from "./capture.ts";
+import type { StatementCache } from "./statement-cache.ts";
+import type { WriteCounter } from "./write-counter.ts";
 
 /**
  * The most bytes of changed rows that are read into memory. It is far above a transaction's size limit, so that most

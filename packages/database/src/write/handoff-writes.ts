@@ -5,13 +5,13 @@
  */
 import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Owners } from "../owners/ownership.js";
-import { type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
-import { rowId } from "../rows/row-codec.js";
-import { changedColumns, type TableRows } from "../rows/rows.js";
-import { encodeState } from "../rows/state-codec.js";
-import { assertKeyText, assertUnicode } from "../rows/unicode.js";
-import { tableNamed } from "./object.js";
+import type { Owners } from "../owners/ownership.ts";
+import { type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.ts";
+import { rowId } from "../rows/row-codec.ts";
+import { changedColumns, type TableRows } from "../rows/rows.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { assertKeyText, assertUnicode } from "../rows/unicode.ts";
+import { tableNamed } from "./object.ts";
 
 export class HandoffWrites {
   readonly #owners: Owners;

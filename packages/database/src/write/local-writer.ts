@@ -7,21 +7,21 @@
  */
 import { AppError, matchesApp, type Write, type WriteOutcome } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Owners } from "../owners/ownership.js";
-import type { DroppedNames } from "../rows/dropped-names.js";
-import { changedRow, type PendingRow } from "../rows/pending-row.js";
-import type { TableRows } from "../rows/rows.js";
-import type { DatabaseLimits } from "../sqlite/limits.js";
-import { sqlError } from "../sqlite/sqlite-error.js";
-import type { Transactions } from "../sqlite/transactions.js";
-import type { MoveNotes } from "../tables/moves.js";
-import type { CapturedWrites } from "./captured-writes.js";
-import type { HandoffWrites } from "./handoff-writes.js";
-import type { ObjectWrites } from "./object-writes.js";
-import { versionTag } from "./object.js";
-import { checkLimits, collectWithinLimits } from "./size-limits.js";
-import { type VersionWriterParts, writeVersion } from "./version-writer.js";
-import type { WriteCounter } from "./write-counter.js";
+import type { Owners } from "../owners/ownership.ts";
+import type { DroppedNames } from "../rows/dropped-names.ts";
+import { changedRow, type PendingRow } from "../rows/pending-row.ts";
+import type { TableRows } from "../rows/rows.ts";
+import type { DatabaseLimits } from "../sqlite/limits.ts";
+import { sqlError } from "../sqlite/sqlite-error.ts";
+import type { Transactions } from "../sqlite/transactions.ts";
+import type { MoveNotes } from "../tables/moves.ts";
+import type { CapturedWrites } from "./captured-writes.ts";
+import type { HandoffWrites } from "./handoff-writes.ts";
+import type { ObjectWrites } from "./object-writes.ts";
+import { versionTag } from "./object.ts";
+import { checkLimits, collectWithinLimits } from "./size-limits.ts";
+import { type VersionWriterParts, writeVersion } from "./version-writer.ts";
+import type { WriteCounter } from "./write-counter.ts";
 
 type Tables = ReadonlyMap<string, TableRows>;
 type ObjectsWrite = Extract<Write, { kind: "rows" }>;

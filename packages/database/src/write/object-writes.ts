@@ -12,17 +12,17 @@
  *   stamp 12   the row takes the timestamp even if its values stay the same, so that delayed older writes lose
  */
 import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
-import type { Origins } from "../log/origins.js";
-import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.js";
-import { type Clock, type HashedClock, UNSTAMPED } from "../rows/row-clock.js";
-import { keyId } from "../rows/key-spellings.js";
-import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.js";
-import { encodeState } from "../rows/state-codec.js";
-import { assertKeyText, notUnicode } from "../rows/unicode.js";
-import { isStoredAsIs } from "../tables/affinity.js";
-import type { Table } from "../tables/layout.js";
-import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.js";
-import { typedRow } from "./typed-row.js";
+import type { Origins } from "../log/origins.ts";
+import { isUnchanged, type NeedsStamp, type PendingRow, unreplacedUnknownColumns } from "../rows/pending-row.ts";
+import { type Clock, type HashedClock, UNSTAMPED } from "../rows/row-clock.ts";
+import { keyId } from "../rows/key-spellings.ts";
+import { changedColumns, type StoredRow, type TableRows } from "../rows/rows.ts";
+import { encodeState } from "../rows/state-codec.ts";
+import { assertKeyText, notUnicode } from "../rows/unicode.ts";
+import { isStoredAsIs } from "../tables/affinity.ts";
+import type { Table } from "../tables/layout.ts";
+import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.ts";
+import { typedRow } from "./typed-row.ts";
 
 const NO_EXPLICIT_TIME = { hlc: undefined, isLaterThanRow: false } as const;
 

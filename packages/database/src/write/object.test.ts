@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowCondition, type RowWrite, type SqlValue, type Write, type WriteOutcome } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
-import { ReplicatedDatabase } from "../replicated-database.js";
+import { ReplicatedDatabase } from "../replicated-database.ts";
 
 const WALL = 1_790_000_000_000;
 const SCHEMA = `

@@ -9,12 +9,12 @@
  * To rule that out, send all writes of a row to the same node.
  */
 import { AppError, must, type OriginId, type RowCondition, type RowWrite, type SqlValue } from "@patina/base";
-import type { Origins } from "../log/origins.js";
-import type { Clock } from "../rows/row-clock.js";
-import type { TableRows } from "../rows/rows.js";
-import { assertKeyText } from "../rows/unicode.js";
-import { isReserved } from "../sql/reserved.js";
-import type { Table } from "../tables/layout.js";
+import type { Origins } from "../log/origins.ts";
+import type { Clock } from "../rows/row-clock.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { assertKeyText } from "../rows/unicode.ts";
+import { isReserved } from "../sql/reserved.ts";
+import type { Table } from "../tables/layout.ts";
 
 export interface StoredObject {
   /** Every writable column, in the schema's order. */

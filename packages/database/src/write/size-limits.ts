@@ -3,8 +3,8 @@
  * each row. A row's size is that of its encoded key plus its encoded values (`state`).
  */
 import { AppError } from "@patina/base";
-import type { PendingRow } from "../rows/pending-row.js";
-import type { DatabaseLimits } from "../sqlite/limits.js";
+import type { PendingRow } from "../rows/pending-row.ts";
+import type { DatabaseLimits } from "../sqlite/limits.ts";
 
 /**
  * Collects the changed rows, and stops at the first row that exceeds a limit, so that no work is spent on the rest.

@@ -5,18 +5,18 @@
  */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { DeclaredSchema } from "../declared/declared-schema.js";
-import { assertUnicode } from "../rows/unicode.js";
-import { addJsonContains } from "../sql/json-contains.js";
-import type { JsonParameters } from "../sql/json-parameters.js";
-import { assertNoReservedStrings } from "../sql/reserved.js";
-import { rewriteWrite } from "../sql/write-statement.js";
-import type { DatabaseLimits } from "../sqlite/limits.js";
-import { sqlError } from "../sqlite/sqlite-error.js";
-import { assertShortSql } from "../sqlite/text-limit.js";
-import type { Table } from "../tables/layout.js";
-import { sinksOfAssignments, TypedStatements } from "./typed-values.js";
-import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.js";
+import { DeclaredSchema } from "../declared/declared-schema.ts";
+import { assertUnicode } from "../rows/unicode.ts";
+import { addJsonContains } from "../sql/json-contains.ts";
+import type { JsonParameters } from "../sql/json-parameters.ts";
+import { assertNoReservedStrings } from "../sql/reserved.ts";
+import { rewriteWrite } from "../sql/write-statement.ts";
+import type { DatabaseLimits } from "../sqlite/limits.ts";
+import { sqlError } from "../sqlite/sqlite-error.ts";
+import { assertShortSql } from "../sqlite/text-limit.ts";
+import type { Table } from "../tables/layout.ts";
+import { sinksOfAssignments, TypedStatements } from "./typed-values.ts";
+import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.ts";
 
 interface CompiledWrite {
   readonly compiled: PreparedStatement<unknown[]>;

@@ -1,9 +1,9 @@
 /** Writes that may not run in the agent's thread leave the same rows when they are rehearsed. */
 import type { Statement, WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.js";
-import { TrialRunner } from "./trial-runner.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch, scrubbed } from "../testing/scratch-database.ts";
+import { TrialRunner } from "./trial-runner.ts";
 
 const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a, n INTEGER NOT NULL DEFAULT 0 CHECK (n < 100), twice AS (2 * n));
   CREATE TABLE pairs (x INTEGER NOT NULL, y TEXT NOT NULL, PRIMARY KEY (x, y))`;

@@ -8,23 +8,23 @@
  */
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { keyEquals } from "../rows/key-sql.js";
-import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
-import { createTableAccessors } from "../rows/rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { foldName, quoteName } from "../sql/tokens.js";
-import { defaultDatabaseLimits as limits } from "../sqlite/limits.js";
-import { sqlError, transactionError } from "../sqlite/sqlite-error.js";
-import { dropTemporaryObjects } from "../sqlite/temporary-objects.js";
-import { tablesOf } from "../tables/hidden.js";
-import { readMeta, type Table } from "../tables/layout.js";
-import { parseSchema } from "../tables/schema.js";
-import { SHARED_NAMES } from "../tables/workers.js";
-import { Capture } from "./capture.js";
-import { CapturedWrites } from "./captured-writes.js";
-import { checkLimits } from "./size-limits.js";
-import { StatementCache } from "./statement-cache.js";
+import { keyEquals } from "../rows/key-sql.ts";
+import type { NeedsStamp, PendingRow } from "../rows/pending-row.ts";
+import { createTableAccessors } from "../rows/rows.ts";
+import { UnknownColumns } from "../rows/unknown-columns.ts";
+import { UnknownRows } from "../rows/unknown-rows.ts";
+import { foldName, quoteName } from "../sql/tokens.ts";
+import { defaultDatabaseLimits as limits } from "../sqlite/limits.ts";
+import { sqlError, transactionError } from "../sqlite/sqlite-error.ts";
+import { dropTemporaryObjects } from "../sqlite/temporary-objects.ts";
+import { tablesOf } from "../tables/hidden.ts";
+import { readMeta, type Table } from "../tables/layout.ts";
+import { parseSchema } from "../tables/schema.ts";
+import { SHARED_NAMES } from "../tables/workers.ts";
+import { Capture } from "./capture.ts";
+import { CapturedWrites } from "./captured-writes.ts";
+import { checkLimits } from "./size-limits.ts";
+import { StatementCache } from "./statement-cache.ts";
 
 /**
  * The statement cache is kept small. Only the garbage collector frees a compiled statement, and it is slow to collect

@@ -5,11 +5,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, isDecimal, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
-import { spelled } from "../rows/key-spellings.js";
-import type { TableRows } from "../rows/rows.js";
-import { foldName } from "../sql/tokens.js";
-import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
-import { columnUnknown } from "./object.js";
+import { spelled } from "../rows/key-spellings.ts";
+import type { TableRows } from "../rows/rows.ts";
+import { foldName } from "../sql/tokens.ts";
+import { convertToColumnType, type TypedColumn } from "../tables/column-value.ts";
+import { columnUnknown } from "./object.ts";
 
 type Values = Record<string, SqlValue>;
 

@@ -2,8 +2,8 @@
 import type { SqlValue, Write } from "@patina/base";
 import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
-import { convertToColumnType } from "../tables/column-value.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
+import { convertToColumnType } from "../tables/column-value.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
 
 const scratch = new Scratch("typed");
 const database = openTestDatabase(

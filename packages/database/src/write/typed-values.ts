@@ -12,12 +12,12 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { type Assignment, assignmentsOf, type SourceQuery } from "../sql/assignments.js";
-import { tokensInParentheses } from "../sql/clauses.js";
-import type { Sink } from "../sql/parameter-flow.js";
-import { foldName, isWord, type Token, tokenize } from "../sql/tokens.js";
-import { convertToColumnType, type TypedColumn } from "../tables/column-value.js";
-import type { Table } from "../tables/layout.js";
+import { type Assignment, assignmentsOf, type SourceQuery } from "../sql/assignments.ts";
+import { tokensInParentheses } from "../sql/clauses.ts";
+import type { Sink } from "../sql/parameter-flow.ts";
+import { foldName, isWord, type Token, tokenize } from "../sql/tokens.ts";
+import { convertToColumnType, type TypedColumn } from "../tables/column-value.ts";
+import type { Table } from "../tables/layout.ts";
 
 /** The SQL function that wraps a lone parameter. It checks and converts a value of any type. */
 const VALUE = "_patina_value";

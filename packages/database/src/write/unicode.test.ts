@@ -1,8 +1,8 @@
 /** Text that is not valid Unicode is never stored, because the rows of other members would have different bytes. */
 import { AppError, type Change, must, type SqlValue, type Write, type WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { ScratchNodes } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const T = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT, n INTEGER, b BLOB, o TEXT);`;

@@ -4,16 +4,16 @@
  */
 import { type Change, type Hlc, type HlcClock, type OriginId, Ranges, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { ChangeLog } from "../log/change-log.js";
-import type { Digest } from "../log/digest.js";
-import { nextLink } from "../log/hash-chain.js";
-import { noteLink } from "../log/kept-links.js";
-import type { Origins } from "../log/origins.js";
-import type { Owners } from "../owners/ownership.js";
-import { encodeBody } from "../rows/body-codec.js";
-import type { PendingRow } from "../rows/pending-row.js";
-import type { Clock, HashedClock } from "../rows/row-clock.js";
-import { rowHash } from "../rows/row-codec.js";
+import type { ChangeLog } from "../log/change-log.ts";
+import type { Digest } from "../log/digest.ts";
+import { nextLink } from "../log/hash-chain.ts";
+import { noteLink } from "../log/kept-links.ts";
+import type { Origins } from "../log/origins.ts";
+import type { Owners } from "../owners/ownership.ts";
+import { encodeBody } from "../rows/body-codec.ts";
+import type { PendingRow } from "../rows/pending-row.ts";
+import type { Clock, HashedClock } from "../rows/row-clock.ts";
+import { rowHash } from "../rows/row-codec.ts";
 
 export interface VersionWriterParts {
   readonly owners: Owners;

@@ -1,10 +1,10 @@
 /** Which writes finish in the agent's thread, and that every write leaves the rows that its SQL leaves without a counter. */
 import type { Statement, WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { openTestDatabase, Scratch } from "../testing/scratch-database.js";
-import { TrialRunner } from "./trial-runner.js";
-import { VISITS_MAX } from "./write-counter.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { openTestDatabase, Scratch } from "../testing/scratch-database.ts";
+import { TrialRunner } from "./trial-runner.ts";
+import { VISITS_MAX } from "./write-counter.ts";
 
 const SCHEMA = `CREATE TABLE m (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, at INTEGER, n INTEGER NOT NULL DEFAULT 0,
     tags TEXT DEFAULT 'a,b', meta TEXT DEFAULT '{"a":1}', twice AS (tags || tags));

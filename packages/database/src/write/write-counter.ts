@@ -11,9 +11,9 @@
  */
 import { AppError, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.js";
-import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
-import type { Table } from "../tables/layout.js";
+import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.ts";
+import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.ts";
+import type { Table } from "../tables/layout.ts";
 
 /** Rows that one statement may visit, whether it changes them or not. */
 export const VISITS_MAX = 1000;

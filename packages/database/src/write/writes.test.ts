@@ -10,8 +10,8 @@ import {
   type WriteOutcome,
 } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import type { ReplicatedDatabase } from "../replicated-database.js";
-import { ScratchNodes } from "../testing/scratch-database.js";
+import type { ReplicatedDatabase } from "../replicated-database.ts";
+import { ScratchNodes } from "../testing/scratch-database.ts";
 
 const WALL = 1_790_000_000_000;
 const T = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT DEFAULT 'd', n INTEGER);";

@@ -8,7 +8,7 @@
  */
 import type { Catalog } from "@patina/view";
 import { LRUCache } from "lru-cache";
-import { defaultConsulLimits } from "./limits.js";
+import { defaultConsulLimits } from "./limits.ts";
 
 /**
  * A response that took `SLOW_MS` or more to compute is reused for this multiple of its computation time, even if the

@@ -4,8 +4,8 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
 import { SmallFleet } from "@patina/router/testing";
 import { expect, test } from "vitest";
-import { assertAnswerable, hasLoadedEnough } from "./answerable.js";
-import { parseQuery } from "./query.js";
+import { assertAnswerable, hasLoadedEnough } from "./answerable.ts";
+import { parseQuery } from "./query.ts";
 
 test("a silent region delays only the requests that may need it", async () => {
   const fleet = new SmallFleet();

@@ -4,8 +4,8 @@
  */
 import { ConsulError } from "@patina/consul-protocol";
 import type { Catalog } from "@patina/view";
-import type { Question } from "./answer-cache.js";
-import type { Query } from "./query.js";
+import type { Question } from "./answer-cache.ts";
+import type { Query } from "./query.ts";
 
 interface Sources {
   readonly catalog: Catalog;

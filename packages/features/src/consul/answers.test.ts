@@ -3,8 +3,8 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
 import { systemClock as clock } from "@patina/view-io";
 import { expect, onTestFinished, test } from "vitest";
-import { Answers } from "./answers.js";
-import { defaultConsulLimits } from "./limits.js";
+import { Answers } from "./answers.ts";
+import { defaultConsulLimits } from "./limits.ts";
 
 test("a lone caller may have all waiting queries, and its oldest is answered early for another caller", async () => {
   const catalog = new Catalog({ clock, rules, keepMs: 0, machinesMax: 1 });

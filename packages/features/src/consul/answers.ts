@@ -9,8 +9,8 @@
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Catalog } from "@patina/view";
-import { AnswerCache, type CachedAnswer, type Question } from "./answer-cache.js";
-import { type Waiter, WaitingQueries } from "./waiting-queries.js";
+import { AnswerCache, type CachedAnswer, type Question } from "./answer-cache.ts";
+import { type Waiter, WaitingQueries } from "./waiting-queries.ts";
 
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;

@@ -15,14 +15,14 @@ import {
   route,
 } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Answer } from "./answer-cache.js";
-import { hasLoadedEnough } from "./answerable.js";
-import { registrationOf } from "./documents.js";
-import { addEmptyRoutes } from "./empty-routes.js";
-import { parseQuery } from "./query.js";
-import { appToAuthorise, type CatalogApi, headersOf, questionOf, selectMachines } from "./questions.js";
-import { ALL_APPS_VIEWS, byId, filtered, SINGLE_APP_VIEWS, type View } from "./views.js";
-import type { Waiter } from "./waiting-queries.js";
+import type { Answer } from "./answer-cache.ts";
+import { hasLoadedEnough } from "./answerable.ts";
+import { registrationOf } from "./documents.ts";
+import { addEmptyRoutes } from "./empty-routes.ts";
+import { parseQuery } from "./query.ts";
+import { appToAuthorise, type CatalogApi, headersOf, questionOf, selectMachines } from "./questions.ts";
+import { ALL_APPS_VIEWS, byId, filtered, SINGLE_APP_VIEWS, type View } from "./views.ts";
+import type { Waiter } from "./waiting-queries.ts";
 
 /** The key under which a request's context holds its authenticated caller. */
 const ADMITTED = "patina-admitted";

@@ -5,11 +5,11 @@
 import type { DirectAnswer } from "@patina/api";
 import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
-import type { Question } from "./answer-cache.js";
-import { defaultConsulLimits } from "./limits.js";
-import { parseQuery, type Query } from "./query.js";
-import { type CatalogApi, headersOf, questionOf } from "./questions.js";
-import { SINGLE_APP_VIEWS } from "./views.js";
+import type { Question } from "./answer-cache.ts";
+import { defaultConsulLimits } from "./limits.ts";
+import { parseQuery, type Query } from "./query.ts";
+import { type CatalogApi, headersOf, questionOf } from "./questions.ts";
+import { SINGLE_APP_VIEWS } from "./views.ts";
 
 /** Matches a path that ends in a service name that needs no URL decoding. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;

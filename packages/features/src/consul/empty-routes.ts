@@ -7,9 +7,9 @@
  */
 import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import { parseQuery } from "./query.js";
-import type { CatalogApi } from "./questions.js";
-import type { Waiter } from "./waiting-queries.js";
+import { parseQuery } from "./query.ts";
+import type { CatalogApi } from "./questions.ts";
+import type { Waiter } from "./waiting-queries.ts";
 
 const INDEX = 1;
 const HEADERS = { "x-consul-index": String(INDEX), "x-consul-knownleader": "true", "x-consul-lastcontact": "0" };

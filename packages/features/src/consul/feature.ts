@@ -10,14 +10,14 @@ import { API } from "@patina/contract";
 import { addressSchema, type Feature } from "@patina/daemon";
 import { parseAddress, systemNow } from "@patina/system";
 import { z } from "zod";
-import type { GlobalContext, RegionalContext } from "../context.js";
-import { lazy } from "../on-demand.js";
-import { Answers } from "./answers.js";
-import { KEY_WARNING, keyWarner } from "./key-reads.js";
-import { OwnRegistrations } from "./own-registrations.js";
-import type { CatalogApi } from "./questions.js";
+import type { GlobalContext, RegionalContext } from "../context.ts";
+import { lazy } from "../on-demand.ts";
+import { Answers } from "./answers.ts";
+import { KEY_WARNING, keyWarner } from "./key-reads.ts";
+import { OwnRegistrations } from "./own-registrations.ts";
+import type { CatalogApi } from "./questions.ts";
 
-export { defaultConsulLimits } from "./limits.js";
+export { defaultConsulLimits } from "./limits.ts";
 
 const sections = {
   consul: z
@@ -40,7 +40,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
     // The API and the relay are created on first use, so an agent without Consul clients never loads them.
     const getApi = lazy(async () => openApi(context));
     const getRelay = lazy(async () => {
-      const { relayTo } = await import("./relay.js");
+      const { relayTo } = await import("./relay.ts");
       return relayTo(await getApi(), context.routers);
     });
     serve(context.routes, API.relayConsul, async (c) => {
@@ -55,7 +55,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
       return await relayRequest(c.req.query("request"), admittedRequestOf(c), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
-    const [api, { consulListener }] = await Promise.all([getApi(), import("./listener.js")]);
+    const [api, { consulListener }] = await Promise.all([getApi(), import("./listener.ts")]);
     await context.daemon.listen({
       name: "consul.address",
       ...config.consul,

@@ -1,6 +1,6 @@
 /** Filters select what Consul's would, and mistakes are errors instead of empty lists. */
 import { expect, test } from "vitest";
-import { parseFilter } from "./filter.js";
+import { parseFilter } from "./filter.ts";
 
 const ENTRY = {
   Service: { Port: 80, Tags: ["v1"], Meta: { env: "prod", "a.b": "x" }, Proxy: {}, Connect: {} },

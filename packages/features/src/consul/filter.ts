@@ -3,7 +3,7 @@
  * recursive descent parser turns the expression into a predicate, which the routes apply to each JSON document of a
  * response.
  */
-import { invalid, parseSelector, select } from "./filter-selectors.js";
+import { invalid, parseSelector, select } from "./filter-selectors.ts";
 
 export type Filter = (item: object) => boolean;
 

@@ -9,10 +9,10 @@ import { apiRequestOf, httpProtocol, type AdmittedRequest, type Protocol, quickR
 import { SCOPES } from "@patina/consul-protocol";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
-import { catalogRoutes } from "./catalog-routes.js";
-import { DirectAnswers } from "./direct-answers.js";
-import { appToAuthorise, type CatalogApi } from "./questions.js";
-import { SINGLE_APP_VIEWS } from "./views.js";
+import { catalogRoutes } from "./catalog-routes.ts";
+import { DirectAnswers } from "./direct-answers.ts";
+import { appToAuthorise, type CatalogApi } from "./questions.ts";
+import { SINGLE_APP_VIEWS } from "./views.ts";
 
 const TOKEN_HEADER = "x-consul-token";
 const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLowerCase() ?? []);

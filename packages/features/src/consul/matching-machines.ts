@@ -8,8 +8,8 @@
  */
 import { hasTags, type MachineRow } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
-import type { Instance } from "./documents.js";
-import type { Query } from "./query.js";
+import type { Instance } from "./documents.ts";
+import type { Query } from "./query.ts";
 
 export function matchingMachines(catalog: Catalog, query: Query, apps: readonly string[]): Instance[] {
   const canReplace = replacementTest(query);

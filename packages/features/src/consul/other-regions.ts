@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import type { RelayedAnswer } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
-import { datacenterIn } from "./query.js";
+import { datacenterIn } from "./query.ts";
 
 /** Timeouts after which the client gets status 500. A blocking query may take ten minutes plus a sixteenth. */
 const ANSWER_WITHIN_MS = 5000;

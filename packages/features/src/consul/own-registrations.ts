@@ -7,7 +7,7 @@ import type { ChangedRow } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { rowPrefix } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
-import type { Answers } from "./answers.js";
+import type { Answers } from "./answers.ts";
 
 /** The longest that a lookup waits. After that, it is served from the catalog as it is. */
 const CURRENT_WITHIN_MS = 1000;

@@ -2,8 +2,8 @@
 import { ConsulError } from "@patina/consul-protocol";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseFilter } from "./filter.js";
-import { parseQuery } from "./query.js";
+import { parseFilter } from "./filter.ts";
+import { parseQuery } from "./query.ts";
 
 const PARSERS: readonly Parser[] = [
   {

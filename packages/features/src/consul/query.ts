@@ -4,7 +4,7 @@
  */
 import { durationMs } from "@patina/base";
 import { ConsulError } from "@patina/consul-protocol";
-import { type Filter, parseFilter } from "./filter.js";
+import { type Filter, parseFilter } from "./filter.ts";
 
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;

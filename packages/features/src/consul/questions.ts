@@ -7,14 +7,14 @@
  */
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
-import type { CatalogSource, RegionalContext } from "../context.js";
-import type { Question } from "./answer-cache.js";
-import { assertAnswerable } from "./answerable.js";
-import type { Answers } from "./answers.js";
-import type { Instance, NodeFacts } from "./documents.js";
-import { matchingMachines, selectsRegion } from "./matching-machines.js";
-import type { Query } from "./query.js";
-import { onNode, type View } from "./views.js";
+import type { CatalogSource, RegionalContext } from "../context.ts";
+import type { Question } from "./answer-cache.ts";
+import { assertAnswerable } from "./answerable.ts";
+import type { Answers } from "./answers.ts";
+import type { Instance, NodeFacts } from "./documents.ts";
+import { matchingMachines, selectsRegion } from "./matching-machines.ts";
+import type { Query } from "./query.ts";
+import { onNode, type View } from "./views.ts";
 
 export interface CatalogApi {
   readonly catalog: Catalog;

@@ -5,9 +5,9 @@
  */
 import { AppError } from "@patina/base";
 import { toRelayedAnswer, type RelayedAnswer } from "@patina/consul-protocol";
-import { type Admitted, catalogRoutes } from "./catalog-routes.js";
-import { forwardToRoutersIfNeeded } from "./other-regions.js";
-import type { CatalogApi } from "./questions.js";
+import { type Admitted, catalogRoutes } from "./catalog-routes.ts";
+import { forwardToRoutersIfNeeded } from "./other-regions.ts";
+import type { CatalogApi } from "./questions.ts";
 
 export type Relay = (request: string | undefined, admitted: Admitted, gone: AbortSignal) => Promise<RelayedAnswer>;
 

@@ -15,9 +15,9 @@ import {
   serviceOf,
   serviceCheckOf,
   nodeCheckOf,
-} from "./documents.js";
-import { defaultConsulLimits } from "./limits.js";
-import type { Query } from "./query.js";
+} from "./documents.ts";
+import { defaultConsulLimits } from "./limits.ts";
+import type { Query } from "./query.ts";
 
 /**
  * Builds a route's response body from the selected instances. `name` is the last segment of the path. `ownNodes`

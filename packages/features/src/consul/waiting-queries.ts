@@ -4,7 +4,7 @@
  */
 import { FairShares } from "@patina/base";
 import { ConsulError } from "@patina/consul-protocol";
-import { defaultConsulLimits } from "./limits.js";
+import { defaultConsulLimits } from "./limits.ts";
 
 const JITTER_STEPS = 64;
 

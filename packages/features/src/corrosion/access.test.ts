@@ -7,7 +7,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { startAgent, urlOf } from "./testing/corrosion-agent.js";
+import { startAgent, urlOf } from "./testing/corrosion-agent.ts";
 
 const OPERATOR = { name: "alice", level: "operate", isMember: false } as const;
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";

@@ -1,8 +1,8 @@
 /** What Corrosion's clients get from a new agent whose only seed is down, and once that seed is back. */
 import { eventually } from "@patina/daemon/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { startAgent, urlOf } from "./testing/corrosion-agent.js";
-import { CorrosionClient } from "./testing/corrosion-client.js";
+import { startAgent, urlOf } from "./testing/corrosion-agent.ts";
+import { CorrosionClient } from "./testing/corrosion-client.ts";
 
 const SCHEMA = "CREATE TABLE jobs (id TEXT NOT NULL PRIMARY KEY);";
 const HEADER = "patina-caught-up";

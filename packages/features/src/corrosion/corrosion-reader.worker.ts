@@ -3,6 +3,6 @@
  * service. It is the agent's usual query process, with Corrosion's SQL functions and row format plugged in.
  */
 import { serveQueries } from "@patina/queries";
-import { corrosionDialect } from "./sql/dialect.js";
+import { corrosionDialect } from "./sql/dialect.ts";
 
 serveQueries(corrosionDialect);

@@ -6,8 +6,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { eventually, type WholeAgent } from "@patina/daemon/testing";
 import { skipEvenInCi } from "@patina/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { startAgent } from "./testing/corrosion-agent.js";
-import { type Answer, type Asked, CorrosionClient } from "./testing/corrosion-client.js";
+import { startAgent } from "./testing/corrosion-agent.ts";
+import { type Answer, type Asked, CorrosionClient } from "./testing/corrosion-client.ts";
 
 interface Recorded {
   readonly what: string;

@@ -9,7 +9,7 @@
  */
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";
-import type { AgentContext } from "../context.js";
+import type { AgentContext } from "../context.ts";
 
 const sections = {
   corrosion: z
@@ -40,7 +40,7 @@ export const corrosion: Feature<AgentContext, typeof sections> = {
     const { address, admin_socket: adminSocket, token } = config.corrosion ?? {};
     // `postgres_address` is not handled here, because the PostgreSQL feature opens that listener.
     if ((address ?? adminSocket) === undefined) return;
-    const { startListeners } = await import("./listeners.js");
+    const { startListeners } = await import("./listeners.ts");
     await startListeners(daemon, { address, adminSocket, token });
   },
 };

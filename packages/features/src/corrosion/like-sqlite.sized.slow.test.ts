@@ -2,7 +2,7 @@
 import { newSeeds, sized } from "@patina/base/testing";
 import { COMPARED_SCHEMA, expectLikeSqlite, listenerOf } from "@patina/daemon/testing";
 import { onTestFinished, test } from "vitest";
-import { startAgent, urlOf } from "./testing/corrosion-agent.js";
+import { startAgent, urlOf } from "./testing/corrosion-agent.ts";
 
 test("Corrosion's port behaves like SQLite", { timeout: 1_800_000 }, async () => {
   const agent = await startAgent(COMPARED_SCHEMA);

@@ -6,8 +6,8 @@ import { text } from "node:stream/consumers";
 import { eventually, type WholeAgent } from "@patina/daemon/testing";
 import { resultOf } from "@patina/queries/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startAgent, urlOf } from "./testing/corrosion-agent.js";
-import { type Answer, CorrosionClient } from "./testing/corrosion-client.js";
+import { startAgent, urlOf } from "./testing/corrosion-agent.ts";
+import { type Answer, CorrosionClient } from "./testing/corrosion-client.ts";
 
 const TABLES = `
 CREATE TABLE hosts (id TEXT NOT NULL PRIMARY KEY, info TEXT NOT NULL DEFAULT '{}', name TEXT AS (json_extract(info, '$.name')));

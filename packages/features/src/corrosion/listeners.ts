@@ -9,11 +9,11 @@ import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
 import type { ReaderPool } from "@patina/queries";
 import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/database";
 import { systemNow } from "@patina/system";
-import { adminConnections } from "./admin/admin-socket.js";
-import { type CorrosionAgent, defaultCorrosionLimits as limits } from "./ports.js";
-import { httpConnections } from "./http/connections.js";
-import { TableUpdates } from "./http/table-updates.js";
-import { ApplyLag } from "./apply-lag.js";
+import { adminConnections } from "./admin/admin-socket.ts";
+import { type CorrosionAgent, defaultCorrosionLimits as limits } from "./ports.ts";
+import { httpConnections } from "./http/connections.ts";
+import { TableUpdates } from "./http/table-updates.ts";
+import { ApplyLag } from "./apply-lag.ts";
 
 const ADMIN_CONNECTIONS_MAX = 64;
 /**

@@ -1,8 +1,8 @@
 /** The parsers of Corrosion's bodies survive any input. */
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { parseJson, statementsOf } from "./http/bodies.js";
-import { HttpError } from "./http/exchange.js";
+import { parseJson, statementsOf } from "./http/bodies.ts";
+import { HttpError } from "./http/exchange.ts";
 
 const PARSERS: readonly Parser[] = [
   {

@@ -6,7 +6,7 @@ import { connect, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as dns from "dns-packet";
 import { expect, test } from "vitest";
-import { type DnsOptions, DOMAIN, machines, questionFor, type Served, Tiers } from "./testing/tiers.js";
+import { type DnsOptions, DOMAIN, machines, questionFor, type Served, Tiers } from "./testing/tiers.ts";
 
 /** Gives access to the server's sockets, to cause events that the kernel never causes here. */
 const inside: { datagrams: Datagrams[]; connections: Socket[] } = { datagrams: [], connections: [] };

@@ -11,10 +11,10 @@ import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { openPort, type Port } from "@patina/api";
 import { listenError, parseAddress, unmapped } from "@patina/system";
-import { WAIT_FAILED } from "./known-names.js";
-import { type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
-import { type Caller, serveConnection } from "./tcp-connection.js";
-import { type UdpSocket, UdpSockets } from "./udp-sockets.js";
+import { WAIT_FAILED } from "./known-names.ts";
+import { type NameAnswer, Responder, type ResponderOptions } from "./responder.ts";
+import { type Caller, serveConnection } from "./tcp-connection.ts";
+import { type UdpSocket, UdpSockets } from "./udp-sockets.ts";
 import {
   CODE,
   encodeHeaderOnlyReply,
@@ -23,7 +23,7 @@ import {
   MESSAGE_BYTES_MAX,
   type Query,
   readQuery,
-} from "./wire.js";
+} from "./wire.ts";
 
 export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
   readonly address: string;

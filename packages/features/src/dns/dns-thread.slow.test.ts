@@ -6,11 +6,11 @@ import { defaultEndpointRules } from "@patina/endpoints";
 import { freePorts } from "@patina/security/testing";
 import { streamDecode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
-import { DnsServer } from "./dns-server.js";
-import type { ToDnsThread, ToMainThread } from "./protocol.js";
-import { CODE } from "./wire.js";
-import { findWhileBlocked } from "./testing/blocking-client.js";
-import { DOMAIN, machines, questionFor, Tiers } from "./testing/tiers.js";
+import { DnsServer } from "./dns-server.ts";
+import type { ToDnsThread, ToMainThread } from "./protocol.ts";
+import { CODE } from "./wire.ts";
+import { findWhileBlocked } from "./testing/blocking-client.ts";
+import { DOMAIN, machines, questionFor, Tiers } from "./testing/tiers.ts";
 
 const IN_THREAD = { inThread: true };
 /** All machines have one IP address, so an answer shows which state it was made from. */

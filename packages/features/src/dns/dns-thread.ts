@@ -7,17 +7,17 @@ import { once } from "node:events";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
 import { everySeconds, type Stop } from "@patina/system";
-import type { OwnLists } from "../context.js";
-import { type Lookup, lookUpInTurn, type LookupTurn } from "../host-names.js";
-import type { AddressRewriter } from "../own-name.js";
-import { NamePublisher, type PublisherOptions } from "./name-publisher.js";
+import type { OwnLists } from "../context.ts";
+import { type Lookup, lookUpInTurn, type LookupTurn } from "../host-names.ts";
+import type { AddressRewriter } from "../own-name.ts";
+import { NamePublisher, type PublisherOptions } from "./name-publisher.ts";
 import {
   type DnsThreadData,
   type DnsThreadEvent,
   STALLED_AFTER_MS,
   type ToDnsThread,
   type ToMainThread,
-} from "./protocol.js";
+} from "./protocol.ts";
 
 interface DnsThreadOptions extends Omit<MainThreadChannelOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
   /** Whether an operator has switched DNS off. */

@@ -6,8 +6,8 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { asAppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { DnsServer } from "./dns-server.js";
-import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
+import { DnsServer } from "./dns-server.ts";
+import type { DnsThreadData, DnsThreadEvent } from "./protocol.ts";
 
 const { isOff, leftOut, ...setup } = workerData as DnsThreadData;
 const tell = (event: DnsThreadEvent): void => parentPort?.postMessage(event);

@@ -8,9 +8,9 @@ import { addressSchema, type Feature } from "@patina/daemon";
 import { monotonicMs } from "@patina/system";
 import { Counter } from "prom-client";
 import { z } from "zod";
-import type { RegionalContext } from "../context.js";
-import { createLoopbackRewriter } from "../own-name.js";
-import type { DnsThread } from "./dns-thread.js";
+import type { RegionalContext } from "../context.ts";
+import { createLoopbackRewriter } from "../own-name.ts";
+import type { DnsThread } from "./dns-thread.ts";
 
 /** The most records in one response. More would not fit into a datagram, and clients try only a few anyway. */
 const RECORDS_MAX = 16;
@@ -69,7 +69,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     const lifetimes = { ttlSeconds: configuredTtl ?? TTL_SECONDS, consulTtlSeconds: configuredTtl };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
-    const { startDnsThread } = await import("./dns-thread.js");
+    const { startDnsThread } = await import("./dns-thread.ts");
     thread = await startDnsThread({
       address,
       config: {

@@ -1,8 +1,8 @@
 /** Machines that are registered by host name, while the resolver answers, fails or hangs. */
 import { defaultEndpointRules } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import type { Lookup } from "../host-names.js";
-import { DOMAIN, type Served, Tiers } from "./testing/tiers.js";
+import type { Lookup } from "../host-names.ts";
+import { DOMAIN, type Served, Tiers } from "./testing/tiers.ts";
 
 /** Every name is due again at once. */
 const config = { domain: DOMAIN, ttlSeconds: 0, rules: defaultEndpointRules, recordsMax: 16 };

@@ -1,9 +1,9 @@
 /** The DNS thread reports which names are in use, so that the main thread keeps them. */
 import { MessageChannel, receiveMessageOnPort } from "node:worker_threads";
 import { expect, onTestFinished, test } from "vitest";
-import { KnownNames } from "./known-names.js";
-import { caseSensitiveKey, type ToDnsThread } from "./protocol.js";
-import type { Query } from "./wire.js";
+import { KnownNames } from "./known-names.ts";
+import { caseSensitiveKey, type ToDnsThread } from "./protocol.ts";
+import type { Query } from "./wire.ts";
 
 test("a name whose key changes is reported under its new key", () => {
   const { port1: main, port2: port } = new MessageChannel();

@@ -7,7 +7,7 @@
  * 3. `find`, and after a miss `askMainThread`, which sends the main thread a question and calls back with the result.
  */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import type { Lookup } from "../host-names.js";
+import type { Lookup } from "../host-names.ts";
 import {
   caseSensitiveKey,
   type NameQuestion,
@@ -16,8 +16,8 @@ import {
   STALLED_AFTER_MS,
   type ToDnsThread,
   type ToMainThread,
-} from "./protocol.js";
-import type { Bytes, Query } from "./wire.js";
+} from "./protocol.ts";
+import type { Bytes, Query } from "./wire.ts";
 
 /**
  * Names in use are reported after this much time, or this many cache misses ("questions" to the main thread). That is

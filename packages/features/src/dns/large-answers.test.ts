@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { needs, needsLinux } from "@patina/base/testing";
 import type * as dns from "dns-packet";
 import { expect, test } from "vitest";
-import { type DnsOptions, dataOf, DOMAIN, machines, type Served, Tiers } from "./testing/tiers.js";
+import { type DnsOptions, dataOf, DOMAIN, machines, type Served, Tiers } from "./testing/tiers.ts";
 
 const NAME = "_http._tcp.hello";
 const EDNS = { bytes: 1232 };

@@ -11,11 +11,11 @@
  */
 import { AppError } from "@patina/base";
 import { type AppChangeKind, type AppSnapshot, defaultViewConfig, type View } from "@patina/view";
-import { type Meaning, type NameOptions, resolveName } from "./names.js";
-import { caseSensitiveKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.js";
-import { type PublishedName, PublishedNames } from "./published-names.js";
-import { RefreshScheduler } from "./refresh-scheduler.js";
-import type { Bytes } from "./wire.js";
+import { type Meaning, type NameOptions, resolveName } from "./names.ts";
+import { caseSensitiveKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.ts";
+import { type PublishedName, PublishedNames } from "./published-names.ts";
+import { RefreshScheduler } from "./refresh-scheduler.ts";
+import type { Bytes } from "./wire.ts";
 
 export interface PublisherOptions extends NameOptions {
   /** The view's clock. */

@@ -1,6 +1,6 @@
 /** What names mean, at a router and at a worker. */
 import { describe, expect, test } from "vitest";
-import { DOMAIN, type Served, Tiers } from "./testing/tiers.js";
+import { DOMAIN, type Served, Tiers } from "./testing/tiers.ts";
 
 const fleet = (): Tiers =>
   new Tiers()

@@ -7,7 +7,7 @@ import { appNameProblem } from "@patina/base";
 import { CALLER_UNKNOWN, type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
 import { callerList, type CallerList, type EndpointSelection } from "@patina/placement";
 import type { AppSnapshot, DetailLevel, View } from "@patina/view";
-import type { Labels, RegionTargets } from "./protocol.js";
+import type { Labels, RegionTargets } from "./protocol.ts";
 
 /** The regions that a name selects: `web.fra.internal` asks only for the machines in fra. */
 type Scope =

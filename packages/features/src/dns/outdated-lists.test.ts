@@ -4,8 +4,8 @@ import { buffer } from "node:stream/consumers";
 import { monotonicMs } from "@patina/system";
 import { streamDecode } from "dns-packet";
 import { expect, test } from "vitest";
-import { DelayedReplies } from "./dns-server.js";
-import { questionFor, Tiers } from "./testing/tiers.js";
+import { DelayedReplies } from "./dns-server.ts";
+import { questionFor, Tiers } from "./testing/tiers.ts";
 
 /** Returns once the main thread has resumed after a stall, and has repeatedly found its replica behind. */
 async function askAfterStall() {

@@ -6,9 +6,9 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode } from "@patina/base";
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
-import type { LookupTurn } from "../host-names.js";
-import type { Weighted } from "./weights.js";
-import type { Bytes, Query } from "./wire.js";
+import type { LookupTurn } from "../host-names.ts";
+import type { Weighted } from "./weights.ts";
+import type { Bytes, Query } from "./wire.ts";
 
 /**
  * The main thread counts as stalled after this long without a heartbeat. A disk snapshot causes a shorter pause than

@@ -4,8 +4,8 @@
  */
 import type { AppChangeKind, AppSnapshot, View } from "@patina/view";
 import { LRUCache } from "lru-cache";
-import type { NameQuestion, SentMeaning } from "./protocol.js";
-import type { Bytes } from "./wire.js";
+import type { NameQuestion, SentMeaning } from "./protocol.ts";
+import type { Bytes } from "./wire.ts";
 
 /** The total number of machines in all cached names that exist. Beyond it, the least recently used name is evicted. */
 const MACHINES_MAX = 250_000;

@@ -5,11 +5,11 @@
  */
 import { isIP } from "node:net";
 import type { Rng } from "@patina/base";
-import type { HostNames } from "../host-names.js";
-import type { Places } from "./protocol.js";
-import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
-import { addressType, type Bytes, encodeAddress, encodeName, encodeRecord, QUESTION_NAME, TYPE, u16 } from "./wire.js";
-import type { Zone } from "./zones.js";
+import type { HostNames } from "../host-names.ts";
+import type { Places } from "./protocol.ts";
+import { FULL_SRV_WEIGHT, type Weighted } from "./weights.ts";
+import { addressType, type Bytes, encodeAddress, encodeName, encodeRecord, QUESTION_NAME, TYPE, u16 } from "./wire.ts";
+import type { Zone } from "./zones.ts";
 
 export interface AddressSet {
   readonly byRegion: readonly Rotation<Bytes>[];

@@ -8,7 +8,7 @@
  * - Names of large apps are refreshed from a timer, which then requests a flush. For a while after the main thread has
  *   stalled, they are refreshed during flushes too.
  */
-import type { PublishedName } from "./published-names.js";
+import type { PublishedName } from "./published-names.ts";
 
 interface RefreshBudget {
   /** The fraction of the thread's time that the queue may use. */

@@ -3,11 +3,11 @@
  * main thread keeps up to date. If a name is not cached, the query waits while the main thread resolves the name. The
  * DNS server then calls `respond` again with the result.
  */
-import { HostNames } from "../host-names.js";
-import { type Answered, KnownNames, type KnownNamesOptions, WAIT_FAILED } from "./known-names.js";
-import type { DnsConfig, SentMeaning } from "./protocol.js";
-import { Records } from "./records.js";
-import { RecordSelector } from "./selection.js";
+import { HostNames } from "../host-names.ts";
+import { type Answered, KnownNames, type KnownNamesOptions, WAIT_FAILED } from "./known-names.ts";
+import type { DnsConfig, SentMeaning } from "./protocol.ts";
+import { Records } from "./records.ts";
+import { RecordSelector } from "./selection.ts";
 import {
   answersAt,
   CLASS,
@@ -18,8 +18,8 @@ import {
   roomFor,
   type Transport,
   TYPE,
-} from "./wire.js";
-import { ServedZones, type Zone } from "./zones.js";
+} from "./wire.ts";
+import { ServedZones, type Zone } from "./zones.ts";
 
 export interface ResponderOptions extends Omit<KnownNamesOptions<CachedName>, "prepare"> {
   readonly config: DnsConfig;

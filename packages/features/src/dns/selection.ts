@@ -13,9 +13,9 @@ import {
   type SrvRecord,
   type SrvRecordSet,
   withSrvWeight,
-} from "./records.js";
-import { pickRepresentatives, recordsBySeats, srvWeights } from "./weights.js";
-import { type Bytes, CODE, pointerTo, prefixThatFits, type Reply } from "./wire.js";
+} from "./records.ts";
+import { pickRepresentatives, recordsBySeats, srvWeights } from "./weights.ts";
+import { type Bytes, CODE, pointerTo, prefixThatFits, type Reply } from "./wire.ts";
 
 /** Describes the response that is being built. */
 interface ReplyLayout {

@@ -2,8 +2,8 @@
 import { defaultEndpointRules } from "@patina/endpoints";
 import type { SrvAnswer } from "dns-packet";
 import { describe, expect, test } from "vitest";
-import { DOMAIN, machines, type Served, Tiers } from "./testing/tiers.js";
-import { recordsBySeats } from "./weights.js";
+import { DOMAIN, machines, type Served, Tiers } from "./testing/tiers.ts";
+import { recordsBySeats } from "./weights.ts";
 
 const config = { domain: DOMAIN, ttlSeconds: 5, rules: defaultEndpointRules, recordsMax: 16 };
 const SILENT = { hosts: { worker: { down: "dead" } } } as const;

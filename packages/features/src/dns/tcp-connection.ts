@@ -5,8 +5,8 @@
  */
 import type { Socket } from "node:net";
 import { unmapped } from "@patina/system";
-import type { Arrival } from "./responder.js";
-import { MESSAGE_BYTES_MAX } from "./wire.js";
+import type { Arrival } from "./responder.ts";
+import { MESSAGE_BYTES_MAX } from "./wire.ts";
 
 const LENGTH_BYTES = 2;
 const IDLE_MS = 5000;

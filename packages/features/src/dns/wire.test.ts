@@ -13,8 +13,8 @@ import {
   HEADER_BYTES,
   QUESTION_NAME,
   readQuery,
-} from "./wire.js";
-import { questionFor } from "./testing/tiers.js";
+} from "./wire.ts";
+import { questionFor } from "./testing/tiers.ts";
 
 const canonical = (ip: string): string => new URL(`http://${ip.includes(":") ? `[${ip}]` : ip}`).host;
 

@@ -4,8 +4,8 @@
  */
 import { must } from "@patina/base";
 import { CONSUL_DOMAIN } from "@patina/endpoints";
-import type { HostNames } from "../host-names.js";
-import type { DnsConfig, Labels } from "./protocol.js";
+import type { HostNames } from "../host-names.ts";
+import type { DnsConfig, Labels } from "./protocol.ts";
 import {
   addressType,
   type Bytes,
@@ -25,7 +25,7 @@ import {
   type Transport,
   TYPE,
   u32,
-} from "./wire.js";
+} from "./wire.ts";
 
 type ClassifiedName =
   | { readonly kind: "answered"; readonly reply: Reply }

@@ -10,8 +10,8 @@ import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import type { Context } from "hono";
 import { z } from "zod";
-import type { AgentContext } from "../context.js";
-import type { Signer } from "./signer.js";
+import type { AgentContext } from "../context.ts";
+import type { Signer } from "./signer.ts";
 
 const file = z.string().min(1);
 
@@ -32,11 +32,11 @@ const sections = {
 export const enrolment: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon, routes }, config) {
-    const localSigner = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
+    const localSigner = config.signer && (await (await import("./signer.ts")).Signer.open(daemon, config.signer));
     // Returns this agent's signer, or throws. For a renewal request, the error also lists the running signers.
     const signer = async (renewal?: Context): Promise<Signer> => {
       if (localSigner !== undefined) return localSigner;
-      const signers = renewal && (await import("./signer.js")).signersFor(daemon, renewal);
+      const signers = renewal && (await import("./signer.ts")).signersFor(daemon, renewal);
       throw new AppError("switched-off", "this agent's configuration has no [signer]", {
         hint: "Use a signer: `patina fleet list` shows them. If this host has just become a signer, restart its agent.",
         ...(signers && { details: { signers: signers.join(" ") } }),
@@ -44,9 +44,9 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
     };
     serve(routes, API.enrol, async (c) => (await signer()).enrol(c));
     serve(routes, API.renew, async (c) => (await signer(c)).renew(c));
-    if (config.renewal !== undefined) new (await import("./renewer.js")).Renewer(daemon, config.renewal.dir).start();
+    if (config.renewal !== undefined) new (await import("./renewer.ts")).Renewer(daemon, config.renewal.dir).start();
   },
   async checkFiles(config) {
-    if (config.signer !== undefined) await (await import("./signer-files.js")).readSignerFiles(config, config.signer);
+    if (config.signer !== undefined) await (await import("./signer-files.ts")).readSignerFiles(config, config.signer);
   },
 };

@@ -11,9 +11,9 @@ import { isUpFor, type NodeId } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { canonicalHost, type EnrolmentRequest } from "@patina/security";
 import { LRUCache } from "lru-cache";
-import { checkNameAndAddressFree, clonedDiskError, type Holder } from "./judge.js";
-import { nodeAt } from "./node-at.js";
-import type { Fleet } from "./signer-files.js";
+import { checkNameAndAddressFree, clonedDiskError, type Holder } from "./judge.ts";
+import { nodeAt } from "./node-at.ts";
+import type { Fleet } from "./signer-files.ts";
 
 /** How long a newly enrolled host's name and address stay reserved, so that its agent can start and become a member. */
 const STARTING_MS = 60_000;

@@ -1,7 +1,7 @@
 /** From where the key of an expired certificate counts, and which removals prevent a renewal. */
 import { asAppError } from "@patina/base";
 import { expect, test } from "vitest";
-import { checkExpiredHostMayRenew, checkNotRemoved, type Holder, type Returning } from "./judge.js";
+import { checkExpiredHostMayRenew, checkNotRemoved, type Holder, type Returning } from "./judge.ts";
 
 const HOST: Returning = { node: "a", address: "w.internal", ips: ["10.1.0.5"], from: "10.1.0.5" };
 const NAT = { from: "10.9.0.1" };

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { type Authority, hostId, type JoinToken, readJoinToken, signJoinToken, tokenId } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { expect, test } from "vitest";
-import { checkAddress, checkNameAndAddressFree, enrolledNodeOf, checkToken, type Holder, type Trust } from "./judge.js";
+import { checkAddress, checkNameAndAddressFree, enrolledNodeOf, checkToken, type Holder, type Trust } from "./judge.ts";
 
 const NOW = 1_800_000_000_000;
 const FROM = "10.1.0.5";

@@ -26,7 +26,7 @@ import {
   type Security,
 } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { runningSigners } from "./region-signers.js";
+import { runningSigners } from "./region-signers.ts";
 
 /** How many signers one round tries from a list. The next round makes a new random choice. */
 const SIGNERS_MAX = 3;

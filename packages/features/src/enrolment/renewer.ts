@@ -11,8 +11,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { newSeed, systemNow } from "@patina/system";
-import { RenewalRounds } from "./renewal-round.js";
-import { type RenewalPause, hasPauseElapsed, isRenewalOverdue, pauseMs, spreadMs } from "./schedule.js";
+import { RenewalRounds } from "./renewal-round.ts";
+import { type RenewalPause, hasPauseElapsed, isRenewalOverdue, pauseMs, spreadMs } from "./schedule.ts";
 
 /** The loop polls the clock, because a single long timer would not notice the clock jumping. */
 const POLL_EVERY_MS = 1000;

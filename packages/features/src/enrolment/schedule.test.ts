@@ -1,7 +1,7 @@
 /** The times of renewals, for a region of any size. */
 import { Rng } from "@patina/base";
 import { expect, test } from "vitest";
-import { isRenewalDue, hasPauseElapsed, pauseMs, validityAt } from "./schedule.js";
+import { isRenewalDue, hasPauseElapsed, pauseMs, validityAt } from "./schedule.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

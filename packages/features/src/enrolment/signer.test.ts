@@ -16,7 +16,7 @@ import {
 } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import { afterAll, expect, test } from "vitest";
-import { enrolment } from "./feature.js";
+import { enrolment } from "./feature.ts";
 
 const NOW = Date.now();
 const host = "127.0.0.1";

@@ -24,7 +24,7 @@ import {
 } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import type { Context } from "hono";
-import { HostClaims, ipsOf } from "./host-claims.js";
+import { HostClaims, ipsOf } from "./host-claims.ts";
 import {
   checkAddress,
   checkNotRemoved,
@@ -34,10 +34,10 @@ import {
   checkToken,
   mayClaimAddress,
   type Trust,
-} from "./judge.js";
-import { announceSigner, runningSigners } from "./region-signers.js";
-import { isRenewalDue, validityAt } from "./schedule.js";
-import { type Fleet, type Paths, readSignerFiles } from "./signer-files.js";
+} from "./judge.ts";
+import { announceSigner, runningSigners } from "./region-signers.ts";
+import { isRenewalDue, validityAt } from "./schedule.ts";
+import { type Fleet, type Paths, readSignerFiles } from "./signer-files.ts";
 
 /** An application is about 1,200 bytes long. A body above this limit is rejected without being read. */
 const BODY_BYTES_MAX = 8192;

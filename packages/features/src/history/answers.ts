@@ -5,8 +5,8 @@
  */
 import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
 import { Slices } from "@patina/system";
-import type { HistoryJournal } from "./journal.js";
-import type { HistoryRange } from "./routes.js";
+import type { HistoryJournal } from "./journal.ts";
+import type { HistoryRange } from "./routes.ts";
 
 /** A response with more machines is truncated, and has `more` set. */
 const MACHINES_MAX = 10_000;

@@ -1,8 +1,8 @@
 /** Which apps count as having just lost their last endpoint, read from a real journal. */
 import { changedText } from "@patina/health";
 import { expect, test } from "vitest";
-import { EmptiedAppFinder } from "./emptied-apps.js";
-import { HistoryJournal } from "./journal.js";
+import { EmptiedAppFinder } from "./emptied-apps.ts";
+import { HistoryJournal } from "./journal.ts";
 
 const MINUTE = 60_000;
 const OPTIONS = { startedState: "started", isInDemand: () => false };

@@ -7,8 +7,8 @@ import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
 import { isEndpoint } from "@patina/endpoints";
 import { EMPTIED_SHOWN_MS } from "@patina/health";
 import { Slices } from "@patina/system";
-import { EndpointLosses, type Loss } from "./endpoint-losses.js";
-import type { HistoryJournal } from "./journal.js";
+import { EndpointLosses, type Loss } from "./endpoint-losses.ts";
+import type { HistoryJournal } from "./journal.ts";
 
 export interface EmptiedOptions {
   /** The `state` that a machine needs to be an endpoint. Undefined if any state will do. */

@@ -8,11 +8,11 @@ import { safeWallMsOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { startedStateOf } from "@patina/endpoints";
 import { everySecondsWithoutOverlap, systemNow } from "@patina/system";
-import type { RegionalContext } from "../context.js";
-import { notConfigured } from "../on-demand.js";
-import { EmptiedAppFinder } from "./emptied-apps.js";
-import type { HistoryJournal } from "./journal.js";
-import type { Recorder } from "./recorder.js";
+import type { RegionalContext } from "../context.ts";
+import { notConfigured } from "../on-demand.ts";
+import { EmptiedAppFinder } from "./emptied-apps.ts";
+import type { HistoryJournal } from "./journal.ts";
+import type { Recorder } from "./recorder.ts";
 
 const READ_AHEAD_EVERY_SECONDS = 2;
 const nowMs = (): number => Math.floor(safeWallMsOf(systemNow()));

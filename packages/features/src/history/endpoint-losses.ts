@@ -12,7 +12,7 @@ import {
   isEndpoint,
   NONE_CHANGED,
 } from "@patina/endpoints";
-import type { AppChange } from "./journal.js";
+import type { AppChange } from "./journal.ts";
 
 export interface Loss {
   /**

@@ -6,14 +6,14 @@
 import type { Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
-import type { GlobalContext, RegionalContext } from "../context.js";
-import { notConfigured } from "../on-demand.js";
-import { changesIn, machinesAt } from "./answers.js";
-import { addEmptiedRoute } from "./emptied-route.js";
-import { fleetHistory } from "./fleet-history.js";
-import type { AskJournal } from "./recorder.js";
-import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.js";
-import { fleetTimeline, regionTimeline } from "./timeline.js";
+import type { GlobalContext, RegionalContext } from "../context.ts";
+import { notConfigured } from "../on-demand.ts";
+import { changesIn, machinesAt } from "./answers.ts";
+import { addEmptiedRoute } from "./emptied-route.ts";
+import { fleetHistory } from "./fleet-history.ts";
+import type { AskJournal } from "./recorder.ts";
+import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.ts";
+import { fleetTimeline, regionTimeline } from "./timeline.ts";
 
 const DAY_MS = 86_400_000;
 const wallMs = (): number => systemNow().wallMs;
@@ -43,7 +43,7 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
     const { daemon, routes, endpointRules } = context;
     const { enabled, days, changes_max: changesMax } = config.history;
     const options = { keepMs: days * DAY_MS, changesMax, addressColumn: endpointRules.addressColumn };
-    const recorder = enabled ? new (await import("./recorder.js")).Recorder(daemon, options) : undefined;
+    const recorder = enabled ? new (await import("./recorder.ts")).Recorder(daemon, options) : undefined;
     daemon.onStop(async () => recorder?.close());
     const ask: AskJournal = async (question) => {
       if (recorder === undefined) throw notConfigured("history", "history.enabled");

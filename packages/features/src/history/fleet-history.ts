@@ -7,8 +7,8 @@ import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type HistoryEnd, mergeHistories } from "@patina/endpoints";
-import type { RegionRequests } from "../context.js";
-import type { HistoryPort } from "./routes.js";
+import type { RegionRequests } from "../context.ts";
+import type { HistoryPort } from "./routes.ts";
 
 export function fleetHistory(agents: RegionRequests, regions: () => readonly string[]): HistoryPort {
   /**

@@ -6,8 +6,8 @@ import { changeTextWithWeights } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { machinesAt } from "./answers.js";
-import { HistoryJournal } from "./journal.js";
+import { machinesAt } from "./answers.ts";
+import { HistoryJournal } from "./journal.ts";
 
 const row = fc.record({
   app: fc.constantFrom("a", "b"),

@@ -10,9 +10,9 @@
 import { type MachineState, WEIGHTS } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { bootId } from "@patina/system";
-import { BatchSql } from "./batch-sql.js";
-import { PresentWeights, WEIGHTS_SCHEMA } from "./present-weights.js";
-import { readFingerprint, saveFingerprint } from "./saved-fingerprint.js";
+import { BatchSql } from "./batch-sql.ts";
+import { PresentWeights, WEIGHTS_SCHEMA } from "./present-weights.ts";
+import { readFingerprint, saveFingerprint } from "./saved-fingerprint.ts";
 import {
   DESCRIPTIONS_SCHEMA,
   encodeDescription,
@@ -20,7 +20,7 @@ import {
   isSameStatus,
   parseState,
   PRESENT_DESCRIPTION,
-} from "./stored-states.js";
+} from "./stored-states.ts";
 
 /**
  * The journal's tables:

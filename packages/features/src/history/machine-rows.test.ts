@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
-import { MachineRows } from "./machine-rows.js";
+import { MachineRows } from "./machine-rows.ts";
 
 const SCHEMA = `
 -- @app app

@@ -14,8 +14,8 @@ import {
   rowsTable,
   type ReplicatedDatabase,
 } from "@patina/database";
-import { BatchSql } from "./batch-sql.js";
-import type { RowObservation } from "./journal.js";
+import { BatchSql } from "./batch-sql.ts";
+import type { RowObservation } from "./journal.ts";
 
 export type Row = Pick<ChangedRow, "table" | "key">;
 

@@ -14,9 +14,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ChangedRow, messageOf, safeWallMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { monotonicMs, systemNow } from "@patina/system";
-import { HistoryJournal, isCorruptionError } from "./journal.js";
-import { RowCopier, ROWS_PER_STEP } from "./row-copier.js";
-import { StepTimer } from "./step-timer.js";
+import { HistoryJournal, isCorruptionError } from "./journal.ts";
+import { RowCopier, ROWS_PER_STEP } from "./row-copier.ts";
+import { StepTimer } from "./step-timer.ts";
 
 export interface RecorderOptions {
   readonly keepMs: number;

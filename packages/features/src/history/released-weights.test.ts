@@ -6,7 +6,7 @@ import { gunzipSync } from "node:zlib";
 import { encodeKey } from "@patina/database";
 import { changeTextWithWeights } from "@patina/endpoints";
 import { expect, onTestFinished, test } from "vitest";
-import { HistoryJournal } from "./journal.js";
+import { HistoryJournal } from "./journal.ts";
 
 /** The file is compressed with gzip, and in base64. */
 const released = JSON.parse(readFileSync(new URL("../testing/467b11b62.json", import.meta.url), "utf8")) as {

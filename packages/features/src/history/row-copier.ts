@@ -9,8 +9,8 @@
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
-import { type HistoryJournal, type RowName } from "./journal.js";
-import { MachineRows, type Row } from "./machine-rows.js";
+import { type HistoryJournal, type RowName } from "./journal.ts";
+import { MachineRows, type Row } from "./machine-rows.ts";
 
 /** About a millisecond of work. */
 export const ROWS_PER_STEP = 100;

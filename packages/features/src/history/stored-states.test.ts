@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { changeBetween, changeTextWithWeights, describedStateOf } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
-import { HistoryJournal } from "./journal.js";
+import { HistoryJournal } from "./journal.ts";
 
 function open() {
   const dir = mkdtempSync(join(tmpdir(), "history-"));

@@ -6,7 +6,7 @@
 import { changeText, DEPLOY_PAUSE_MS, isStatusChange, type Outage, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/database";
-import type { AppChange } from "./journal.js";
+import type { AppChange } from "./journal.ts";
 
 /** The most workers or regions that an entry's subject names. */
 const NAMED_MAX = 3;

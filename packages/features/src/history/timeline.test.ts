@@ -1,9 +1,9 @@
 /** What the timeline makes of a real journal and of outages, and how it keeps to its limits. */
 import { mergeTimelines } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import { HistoryJournal } from "./journal.js";
-import { outageEntries } from "./timeline-entries.js";
-import { changedApps } from "./timeline.js";
+import { HistoryJournal } from "./journal.ts";
+import { outageEntries } from "./timeline-entries.ts";
+import { changedApps } from "./timeline.ts";
 
 const MINUTE = 60_000;
 const RANGE = { sinceMs: 10 * MINUTE, nowMs: 70 * MINUTE, limit: 10 };

@@ -11,11 +11,11 @@ import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpo
 import { duration } from "@patina/health";
 import { type OutageKind, readOutages } from "@patina/database";
 import { Slices } from "@patina/system";
-import type { GlobalContext } from "../context.js";
-import type { HistoryJournal } from "./journal.js";
-import type { AskJournal } from "./recorder.js";
-import type { TimelineRange } from "./routes.js";
-import { AppBursts, outageEntries } from "./timeline-entries.js";
+import type { GlobalContext } from "../context.ts";
+import type { HistoryJournal } from "./journal.ts";
+import type { AskJournal } from "./recorder.ts";
+import type { TimelineRange } from "./routes.ts";
+import { AppBursts, outageEntries } from "./timeline-entries.ts";
 
 /**
  * How many of the latest changes one request scans, in all and per step. A request has to scan because the journal has

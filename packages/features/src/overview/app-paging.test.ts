@@ -1,9 +1,9 @@
 /** Pages through the list of apps while the health of the cursor's app changes. */
 import { HEALTH_GROUPS } from "@patina/contract";
 import { beforeAll, expect, test } from "vitest";
-import { groupOf, namesForPage } from "./app-paging.js";
-import { appsQuestionOf } from "./apps-question.js";
-import { RegionMap } from "./region-map.js";
+import { groupOf, namesForPage } from "./app-paging.ts";
+import { appsQuestionOf } from "./apps-question.ts";
+import { RegionMap } from "./region-map.ts";
 
 const BEFORE = { down: ["c", "f"], degraded: ["b", "e"] };
 const map = new RegionMap("iad", {

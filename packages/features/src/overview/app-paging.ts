@@ -3,9 +3,9 @@
  * the previous page. That app moves in the list if its health changes, so the client can also send the `group` that the
  * app was in at the time: `down`, `degraded` or `other`.
  */
-import type { AppsQuestion } from "./apps-question.js";
-import type { AppMap } from "./fleet-source.js";
-import { appNameBatches } from "./region-lists.js";
+import type { AppsQuestion } from "./apps-question.ts";
+import type { AppMap } from "./fleet-source.ts";
+import { appNameBatches } from "./region-lists.ts";
 
 /** The cursor that comes before all apps. */
 const START = "";

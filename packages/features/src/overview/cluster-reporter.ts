@@ -5,11 +5,11 @@
  */
 import { type Daemon, localAppsWithChanges } from "@patina/daemon";
 import { agentsBeforeLocalApps, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
-import type { RegionalContext } from "../context.js";
-import type { ClusterReport, WorkerState } from "../overview-documents.js";
-import { ChangeCounter } from "./change-counter.js";
-import { ReadinessPoller } from "./readiness-poller.js";
-import { Roster } from "./roster.js";
+import type { RegionalContext } from "../context.ts";
+import type { ClusterReport, WorkerState } from "../overview-documents.ts";
+import { ChangeCounter } from "./change-counter.ts";
+import { ReadinessPoller } from "./readiness-poller.ts";
+import { Roster } from "./roster.ts";
 
 const NOTICES_MAX = 20;
 const EVENTS_SHOWN_MAX = 30;

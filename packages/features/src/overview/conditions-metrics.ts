@@ -17,10 +17,10 @@ import {
   flattenFindings,
 } from "@patina/health";
 import { Gauge } from "prom-client";
-import type { FleetOverview, RegionUnhealthyApps } from "../overview-documents.js";
-import { COUNT_EVERY_MS, REPORTED_FOR_MS } from "./down-apps-metrics.js";
-import { CachedRequest } from "./latest.js";
-import { Roster } from "./roster.js";
+import type { FleetOverview, RegionUnhealthyApps } from "../overview-documents.ts";
+import { COUNT_EVERY_MS, REPORTED_FOR_MS } from "./down-apps-metrics.ts";
+import { CachedRequest } from "./latest.ts";
+import { Roster } from "./roster.ts";
 
 export interface ExtraFacts {
   /** The region's unhealthy apps. Only the region's coordinator has them. */

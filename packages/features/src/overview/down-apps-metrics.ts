@@ -5,10 +5,10 @@
  */
 import type { Daemon } from "@patina/daemon";
 import { Gauge } from "prom-client";
-import { lazy } from "../on-demand.js";
-import type { FleetSource } from "./fleet-source.js";
-import { CachedRequest } from "./latest.js";
-import { RECENT_MS } from "./region-lists.js";
+import { lazy } from "../on-demand.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { CachedRequest } from "./latest.ts";
+import { RECENT_MS } from "./region-lists.ts";
 
 export const COUNT_EVERY_MS = 10_000;
 /**
@@ -38,7 +38,7 @@ export function registerDownAppsGauge(daemon: Daemon, count: () => number | unde
 export function backgroundDownAppCounter(source: FleetSource): () => number | undefined {
   const isUnreachable = async (region: string): Promise<boolean> => source.agents.isLost(region);
   const loadFleetApps = lazy(
-    async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent: isUnreachable }),
+    async () => new (await import("./fleet-apps.ts")).FleetApps({ ...source, isSilent: isUnreachable }),
   );
   // `CachedRequest` keeps this function's last result, and runs it at most once per `COUNT_EVERY_MS`.
   const latestCount = new CachedRequest(async () => {

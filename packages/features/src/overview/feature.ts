@@ -8,18 +8,18 @@ import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import { factsOfRegion } from "@patina/health";
-import type { GlobalContext, RegionalContext, StandaloneRegion } from "../context.js";
-import { assertStandalone, uiSections } from "../dashboard-access.js";
-import { lazy } from "../on-demand.js";
-import type { FleetOverview } from "../overview-documents.js";
-import { backgroundLocalAppFindings, type ExtraFacts, registerConditionsGauge } from "./conditions-metrics.js";
-import { backgroundDownAppCounter, registerDownAppsGauge } from "./down-apps-metrics.js";
-import { addFleetRoutes } from "./fleet-routes.js";
-import type { FleetSource } from "./fleet-source.js";
-import { type Overview, overviewOf } from "./overview.js";
-import { routerSource } from "./router-source.js";
+import type { GlobalContext, RegionalContext, StandaloneRegion } from "../context.ts";
+import { assertStandalone, uiSections } from "../dashboard-access.ts";
+import { lazy } from "../on-demand.ts";
+import type { FleetOverview } from "../overview-documents.ts";
+import { backgroundLocalAppFindings, type ExtraFacts, registerConditionsGauge } from "./conditions-metrics.ts";
+import { backgroundDownAppCounter, registerDownAppsGauge } from "./down-apps-metrics.ts";
+import { addFleetRoutes } from "./fleet-routes.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { type Overview, overviewOf } from "./overview.ts";
+import { routerSource } from "./router-source.ts";
 
-export type { FleetOverview, RegionOverview, WorkerState } from "../overview-documents.js";
+export type { FleetOverview, RegionOverview, WorkerState } from "../overview-documents.ts";
 
 export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
@@ -29,7 +29,7 @@ export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
     const ownClusterReports = overviewOf(daemon);
     const regionSource = routerSource(context, ownClusterReports);
     const loadFleetData = lazy(async () => {
-      const { OverviewData } = await import("./overview-data.js");
+      const { OverviewData } = await import("./overview-data.ts");
       return new OverviewData({ ...regionSource, own: ownClusterReports, view, endpointRules });
     });
     const overview = async (): Promise<FleetOverview> => (await loadFleetData()).fleet();
@@ -98,9 +98,9 @@ function serveStandaloneFleet(
     return unhealthy && Object.values(unhealthy.byCause).flat().length;
   });
   const loadOnFirstUse = lazy(async () => {
-    const { standaloneSource } = await import("./standalone-source.js");
+    const { standaloneSource } = await import("./standalone-source.ts");
     const source = standaloneSource(daemon, standalone);
-    const { OverviewData } = await import("./overview-data.js");
+    const { OverviewData } = await import("./overview-data.ts");
     return { appMap: source.map, data: new OverviewData({ ...source, own: ownClusterReports, view, endpointRules }) };
   });
   const currentData = async () => {

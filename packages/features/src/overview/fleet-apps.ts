@@ -16,13 +16,13 @@ import {
   summariseMostlyFailing,
   type UnhealthyApps,
 } from "@patina/health";
-import type { RegionUnhealthyApps } from "../overview-documents.js";
-import { groupOf, namesForPage } from "./app-paging.js";
-import type { AppsQuestion } from "./apps-question.js";
-import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
-import { CachedRequest } from "./latest.js";
-import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS } from "./region-lists.js";
-import { type AppListSource, UnhealthyAppLists } from "./unhealthy-app-lists.js";
+import type { RegionUnhealthyApps } from "../overview-documents.ts";
+import { groupOf, namesForPage } from "./app-paging.ts";
+import type { AppsQuestion } from "./apps-question.ts";
+import type { Emptied, FleetEmptied } from "./fleet-emptied.ts";
+import { CachedRequest } from "./latest.ts";
+import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS } from "./region-lists.ts";
+import { type AppListSource, UnhealthyAppLists } from "./unhealthy-app-lists.ts";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 

@@ -17,9 +17,9 @@ import {
 } from "@patina/health";
 import type { View } from "@patina/view";
 import { LRUCache } from "lru-cache";
-import type { FleetSource } from "./fleet-source.js";
-import { CachedRequest } from "./latest.js";
-import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+import type { FleetSource } from "./fleet-source.ts";
+import { CachedRequest } from "./latest.ts";
+import { COUNT_EVERY_MS, forEachInBatches, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.ts";
 
 type RegionList = Answer<typeof API.listEmptiedApps>;
 

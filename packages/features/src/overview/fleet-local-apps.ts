@@ -6,7 +6,7 @@ import type { Daemon } from "@patina/daemon";
 import { LocalApps } from "@patina/endpoints";
 import type { AppPlace } from "@patina/health";
 import { LRUCache } from "lru-cache";
-import { REGIONS_MAX } from "./region-lists.js";
+import { REGIONS_MAX } from "./region-lists.ts";
 
 export class FleetLocalApps {
   readonly #daemon: Daemon;

@@ -6,9 +6,9 @@
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
-import { assertDashboardEnabled } from "../dashboard-access.js";
-import { appsQuestionOf } from "./apps-question.js";
-import type { OverviewData } from "./overview-data.js";
+import { assertDashboardEnabled } from "../dashboard-access.ts";
+import { appsQuestionOf } from "./apps-question.ts";
+import type { OverviewData } from "./overview-data.ts";
 
 export interface FleetRoutesParts {
   /** Returns the object that builds the routes' responses. */

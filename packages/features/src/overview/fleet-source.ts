@@ -4,9 +4,9 @@
  * own tables.
  */
 import type { AppPlace } from "@patina/health";
-import type { GlobalContext } from "../context.js";
-import type { ClusterReport, RegionOverview } from "../overview-documents.js";
-import type { FleetLocalApps } from "./fleet-local-apps.js";
+import type { GlobalContext } from "../context.ts";
+import type { ClusterReport, RegionOverview } from "../overview-documents.ts";
+import type { FleetLocalApps } from "./fleet-local-apps.ts";
 
 /** Which regions run each app. */
 export interface AppMap {

@@ -1,6 +1,6 @@
 /** What callers get while a shared request is under way. */
 import { expect, test } from "vitest";
-import { CachedRequest } from "./latest.js";
+import { CachedRequest } from "./latest.ts";
 
 test.each([
   [2000, "down"],

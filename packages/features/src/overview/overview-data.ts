@@ -8,13 +8,13 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { EndpointRules } from "@patina/endpoints";
 import type { View } from "@patina/view";
-import type { FleetOverview, FoundWorkers, RegionOverview, WorkerReport } from "../overview-documents.js";
-import { FleetApps } from "./fleet-apps.js";
-import { FleetEmptied } from "./fleet-emptied.js";
-import type { FleetSource } from "./fleet-source.js";
-import type { Overview } from "./overview.js";
-import { RegionBackups } from "./region-backups.js";
-import { PATIENCE_MS, RegionReports, type ReportDetail } from "./region-reports.js";
+import type { FleetOverview, FoundWorkers, RegionOverview, WorkerReport } from "../overview-documents.ts";
+import { FleetApps } from "./fleet-apps.ts";
+import { FleetEmptied } from "./fleet-emptied.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import type { Overview } from "./overview.ts";
+import { RegionBackups } from "./region-backups.ts";
+import { PATIENCE_MS, RegionReports, type ReportDetail } from "./region-reports.ts";
 
 export interface OverviewDataParts extends FleetSource {
   /** This agent's reporter for its own cluster, and its reader of the object store. */

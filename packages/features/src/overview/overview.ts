@@ -7,9 +7,9 @@
  */
 import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { lazy } from "../on-demand.js";
-import type { ClusterReporter, WorkerSources } from "./cluster-reporter.js";
-import type { RestorePointReader } from "./restore-points.js";
+import { lazy } from "../on-demand.ts";
+import type { ClusterReporter, WorkerSources } from "./cluster-reporter.ts";
+import type { RestorePointReader } from "./restore-points.ts";
 
 /**
  * How long a difference is remembered, matching the alert PatinaCopiesDiffer. In a large cluster, it may be a long time
@@ -27,9 +27,9 @@ export interface Overview {
 export function overviewOf(daemon: Daemon, worker: WorkerSources = {}): Overview {
   const differs = watchDifferences(daemon);
   return {
-    reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differs, worker)),
+    reporter: lazy(async () => new (await import("./cluster-reporter.ts")).ClusterReporter(daemon, differs, worker)),
     restorePoints: lazy(
-      async () => new (await import("./restore-points.js")).RestorePointReader(daemon.checkpointStore),
+      async () => new (await import("./restore-points.ts")).RestorePointReader(daemon.checkpointStore),
     ),
   };
 }

@@ -7,10 +7,10 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import type { RestorePoints, RestorePreview } from "../overview-documents.js";
-import { CachedRequest } from "./latest.js";
-import { KEPT_MAX, PATIENCE_MS, type RegionReports } from "./region-reports.js";
-import type { RestorePointReader } from "./restore-points.js";
+import type { RestorePoints, RestorePreview } from "../overview-documents.ts";
+import { CachedRequest } from "./latest.ts";
+import { KEPT_MAX, PATIENCE_MS, type RegionReports } from "./region-reports.ts";
+import type { RestorePointReader } from "./restore-points.ts";
 
 /** How long results from the object store are cached, because listing it costs money. */
 const RESTORE_POINTS_EVERY_MS = 5000;

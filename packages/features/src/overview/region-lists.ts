@@ -4,7 +4,7 @@
  * the agent serve lookups in between (`slices.yieldToRequests()`).
  */
 import { Slices } from "@patina/system";
-import type { AppMap } from "./fleet-source.js";
+import type { AppMap } from "./fleet-source.ts";
 
 /** The shortest interval between two requests for a region's list. */
 export const COUNT_EVERY_MS = 1000;

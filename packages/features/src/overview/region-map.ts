@@ -4,8 +4,8 @@
  * from its own tables, on request. For example, `lookup("blog")` returns `[{ region: "iad", class: "serving" }]`.
  */
 import { monotonicMs } from "@patina/system";
-import type { StandaloneRegion } from "../context.js";
-import type { AppMap } from "./fleet-source.js";
+import type { StandaloneRegion } from "../context.ts";
+import type { AppMap } from "./fleet-source.ts";
 
 /**
  * A list is reused for this multiple of the time it took to read, so that open dashboards cannot keep the worker busy.

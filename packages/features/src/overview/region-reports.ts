@@ -7,9 +7,9 @@ import type { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { LRUCache } from "lru-cache";
-import type { ClusterReport, RegionOverview } from "../overview-documents.js";
-import type { FleetSource } from "./fleet-source.js";
-import { CachedRequest } from "./latest.js";
+import type { ClusterReport, RegionOverview } from "../overview-documents.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { CachedRequest } from "./latest.ts";
 
 const REPORT_EVERY_MS = 1000;
 /** How long a caller waits for a fresh report before it gets the previous one, together with its age. */

@@ -14,7 +14,7 @@ import {
   readWaitingReason,
 } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
-import type { RestorePoints, RestorePreview } from "../overview-documents.js";
+import type { RestorePoints, RestorePreview } from "../overview-documents.ts";
 
 /** Two days produce 17,000 deltas. Listing only those whose ages differ by at least 2 % leaves a few hundred. */
 const AGE_STEP = 1.02;

@@ -7,7 +7,7 @@
 import { hlcToMs, isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { GLOBAL, shellWord, trafficOfHost, type WorkerTraffic } from "@patina/health";
-import type { ClusterReport, WorkerState } from "../overview-documents.js";
+import type { ClusterReport, WorkerState } from "../overview-documents.ts";
 
 /** The most unwell members that a summary names. The rest are only counted. */
 const UNWELL_MAX = 20;

@@ -1,10 +1,10 @@
 /** Supplies the dashboard and `patina status` with what a router knows about the fleet. */
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
-import type { GlobalContext } from "../context.js";
-import { FleetLocalApps } from "./fleet-local-apps.js";
-import type { FleetSource } from "./fleet-source.js";
-import type { Overview } from "./overview.js";
+import type { GlobalContext } from "../context.ts";
+import { FleetLocalApps } from "./fleet-local-apps.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import type { Overview } from "./overview.ts";
 
 export function routerSource(
   { daemon, memoryIndex, regions, agents, index }: GlobalContext,

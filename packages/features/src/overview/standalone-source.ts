@@ -6,10 +6,10 @@
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import type { StandaloneRegion } from "../context.js";
-import { FleetLocalApps } from "./fleet-local-apps.js";
-import type { FleetSource } from "./fleet-source.js";
-import { RegionMap } from "./region-map.js";
+import type { StandaloneRegion } from "../context.ts";
+import { FleetLocalApps } from "./fleet-local-apps.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { RegionMap } from "./region-map.ts";
 
 const TIMEOUT_MS = 2000;
 

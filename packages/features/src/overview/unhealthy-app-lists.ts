@@ -5,11 +5,11 @@
  */
 import { API } from "@patina/contract";
 import { LRUCache } from "lru-cache";
-import type { RegionUnhealthyApps } from "../overview-documents.js";
-import type { FleetSource } from "./fleet-source.js";
-import { CachedRequest } from "./latest.js";
-import { COUNT_EVERY_MS, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
-import { UnreachableApps } from "./unreachable-apps.js";
+import type { RegionUnhealthyApps } from "../overview-documents.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { CachedRequest } from "./latest.ts";
+import { COUNT_EVERY_MS, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.ts";
+import { UnreachableApps } from "./unreachable-apps.ts";
 
 export interface AppListSource extends Pick<FleetSource, "map" | "indexedRegions" | "agents" | "index" | "localApps"> {
   /** Whether the region is unreachable. */

@@ -5,9 +5,9 @@
  */
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
 import { LRUCache } from "lru-cache";
-import type { RegionUnhealthyApps } from "../overview-documents.js";
-import type { FleetSource } from "./fleet-source.js";
-import { appNameBatches } from "./region-lists.js";
+import type { RegionUnhealthyApps } from "../overview-documents.ts";
+import type { FleetSource } from "./fleet-source.ts";
+import { appNameBatches } from "./region-lists.ts";
 
 /** An unreachable region's apps are found by scanning the index. The scan stops after this many apps. */
 const WALKED_MAX = 500_000;

@@ -7,9 +7,9 @@ import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import type { Hono } from "hono";
-import type { GlobalContext, RegionalContext } from "../context.js";
-import { assertDashboardEnabled, assertStandalone, uiSections } from "../dashboard-access.js";
-import { lazy } from "../on-demand.js";
+import type { GlobalContext, RegionalContext } from "../context.ts";
+import { assertDashboardEnabled, assertStandalone, uiSections } from "../dashboard-access.ts";
+import { lazy } from "../on-demand.ts";
 
 export const globalPage: Feature<GlobalContext, typeof uiSections> = {
   sections: uiSections,
@@ -32,7 +32,7 @@ export const regionalPage: Feature<RegionalContext, typeof uiSections> = {
 };
 
 function addPageRoutes(routes: Hono, assertServed: () => void): void {
-  const files = lazy(async () => (await import("./page-files.js")).pageFiles());
+  const files = lazy(async () => (await import("./page-files.ts")).pageFiles());
   serve(routes, API.getRoot, (c) => c.redirect("/ui/"));
   serve(routes, API.getPageFile, async (c) => {
     assertServed();

@@ -9,8 +9,8 @@ import { needs } from "@patina/base/testing";
 import type { Wanted, WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
-import { defaultPostgresLimits } from "./ports.js";
-import { startAgent } from "./testing/postgres-agent.js";
+import { defaultPostgresLimits } from "./ports.ts";
+import { startAgent } from "./testing/postgres-agent.ts";
 
 const OPERATOR = { name: "alice", level: "operate", isMember: false } as const;
 const withToken = (address: string): object => ({ postgres: { address, token: "fixed" } });

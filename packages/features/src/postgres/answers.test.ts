@@ -4,9 +4,9 @@ import { skipBecause } from "@patina/base/testing";
 import type { WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.js";
-import { startAgent } from "./testing/postgres-agent.js";
-import { hasPostgres, type RealPostgres, startPostgres } from "./testing/real-postgres.js";
+import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.ts";
+import { startAgent } from "./testing/postgres-agent.ts";
+import { hasPostgres, type RealPostgres, startPostgres } from "./testing/real-postgres.ts";
 
 const [BIGINT, DOUBLE, TEXT] = [20, 701, 25];
 /** The guide documents these: the listener has one type each for integers, other numbers and text. */

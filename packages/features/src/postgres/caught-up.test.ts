@@ -2,7 +2,7 @@
 import { eventually } from "@patina/daemon/testing";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
-import { startAgent } from "./testing/postgres-agent.js";
+import { startAgent } from "./testing/postgres-agent.ts";
 
 const SCHEMA = "CREATE TABLE jobs (id TEXT NOT NULL PRIMARY KEY);";
 const WARNING = {

@@ -2,7 +2,7 @@
  * The column types that the PostgreSQL listener reports to its clients. Query results reach the listener as text, so
  * each type also has a function that converts that text to PostgreSQL's binary format, for clients that request it.
  */
-import { DAY, intervalOf, microsOf, YEAR_2000 } from "./values/times.js";
+import { DAY, intervalOf, microsOf, YEAR_2000 } from "./values/times.ts";
 
 export interface ColumnType {
   readonly oid: number;

@@ -7,8 +7,8 @@ import { needs, sized, skipBecause, skipEvenInCi, type SkipOptions } from "@pati
 import type { WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.js";
-import { startAgent } from "./testing/postgres-agent.js";
+import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.ts";
+import { startAgent } from "./testing/postgres-agent.ts";
 
 const IDS = ["m1,m2,m6", "m1,m4", "m1,m2", "m3,m4", "m5,m6", "m2", "m5"];
 const PRINTED = [...IDS, "8 2.5 1709251199250 2024-02-29 true", ""].join("\n");

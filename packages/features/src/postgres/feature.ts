@@ -11,8 +11,8 @@
  */
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";
-import type { AgentContext } from "../context.js";
-import type { ListenerSettings } from "./listener.js";
+import type { AgentContext } from "../context.ts";
+import type { ListenerSettings } from "./listener.ts";
 
 const sections = {
   postgres: z
@@ -38,7 +38,7 @@ export const postgres: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon }, config) {
     const listen = async (wanted: ListenerSettings): Promise<void> =>
-      (await import("./listener.js")).startListener(daemon, wanted);
+      (await import("./listener.ts")).startListener(daemon, wanted);
     if (config.postgres !== undefined) {
       const { address, token } = config.postgres;
       await listen({ name: "postgres.address", address, token: { key: "postgres.token", text: token } });

@@ -7,7 +7,7 @@ import { needs } from "@patina/base/testing";
 import { eventually, type WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startAgent } from "./testing/postgres-agent.js";
+import { startAgent } from "./testing/postgres-agent.ts";
 
 const SCHEMA = `
 CREATE TABLE jobs (id TEXT NOT NULL PRIMARY KEY, user TEXT DEFAULT 'nobody', size INTEGER, load REAL, done BOOLEAN, data BLOB, at TIMESTAMP);

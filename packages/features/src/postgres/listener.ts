@@ -5,8 +5,8 @@
  */
 import type { Daemon, ListenerAccess, ListenerAuth } from "@patina/daemon";
 import { newBytes } from "@patina/system";
-import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.js";
-import { postgresConnections } from "./wire/connections.js";
+import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.ts";
+import { postgresConnections } from "./wire/connections.ts";
 
 /** Where to listen, and who may connect. `name` is the setting that gave the address, such as `postgres.address`. */
 export type ListenerSettings = ListenerAccess & { readonly name: string };

@@ -2,12 +2,12 @@
 import { AppError } from "@patina/base";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { compileStatement } from "./compiler/statement.js";
-import { parameterOf } from "./values/parameters.js";
-import { regExpOf } from "./values/patterns.js";
-import { commandsOf } from "./wire/commands.js";
-import { PostgresError } from "./wire/errors.js";
-import { Fields } from "./wire/messages.js";
+import { compileStatement } from "./compiler/statement.ts";
+import { parameterOf } from "./values/parameters.ts";
+import { regExpOf } from "./values/patterns.ts";
+import { commandsOf } from "./wire/commands.ts";
+import { PostgresError } from "./wire/errors.ts";
+import { Fields } from "./wire/messages.ts";
 
 const QUERY = String.raw`SELECT a::text, E'x\n', $1::int8, (b)::varchar(3) FROM pg_catalog.pg_class c WHERE c.n ILIKE 'a' AND d ~ '^x' AND e OPERATOR(pg_catalog.~) 'y'`;
 

@@ -3,6 +3,6 @@
  * process, with the PostgreSQL dialect (`sql/dialect.ts`) plugged in.
  */
 import { serveQueries } from "@patina/queries";
-import { PostgresDialect } from "./sql/dialect.js";
+import { PostgresDialect } from "./sql/dialect.ts";
 
 serveQueries(new PostgresDialect());

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import pg from "pg";
 import { beforeAll, expect, test } from "vitest";
-import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.js";
-import { startAgent } from "./testing/postgres-agent.js";
+import { FLEET_ROWS, FLEET_SCHEMA } from "./testing/fleet-rows.ts";
+import { startAgent } from "./testing/postgres-agent.ts";
 
 const CASES = readFileSync(new URL("testing/sqlite-forms.sql", import.meta.url), "utf8")
   .split("\n")

@@ -9,9 +9,9 @@ import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import { Slices } from "@patina/system";
 import { z } from "zod";
-import type { FollowedCatalog, RegionalContext } from "../context.js";
-import { notConfigured } from "../on-demand.js";
-import { prometheusTargets } from "./targets.js";
+import type { FollowedCatalog, RegionalContext } from "../context.ts";
+import { notConfigured } from "../on-demand.ts";
+import { prometheusTargets } from "./targets.ts";
 
 const TARGETS_PER_STEP = 200;
 

@@ -3,7 +3,7 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
 import { SmallFleet } from "@patina/router/testing";
 import { expect, test } from "vitest";
-import { prometheusTargets } from "./targets.js";
+import { prometheusTargets } from "./targets.ts";
 
 test("an unknown region is an error, and a region that is lost for long holds up no other", async () => {
   const fleet = new SmallFleet();

@@ -13,12 +13,12 @@ import { AppError, asAppError } from "@patina/base";
 import type { ConsulName, EndpointRules } from "@patina/endpoints";
 import { regionsInScope } from "@patina/placement";
 import type { AppSnapshot, Cancel, Clock, View } from "@patina/view";
-import type { HostNames } from "../host-names.js";
-import { HostNameWait } from "./host-name-wait.js";
-import { localitiesOf } from "./localities.js";
-import { encodeAssignment } from "./messages.js";
-import type { NameInterpretations } from "./readings.js";
-import { ReturnedRegions } from "./returned-regions.js";
+import type { HostNames } from "../host-names.ts";
+import { HostNameWait } from "./host-name-wait.ts";
+import { localitiesOf } from "./localities.ts";
+import { encodeAssignment } from "./messages.ts";
+import type { NameInterpretations } from "./readings.ts";
+import { ReturnedRegions } from "./returned-regions.ts";
 
 /** A list that could not be built is retried after this time. */
 const RETRY_MS = 1000;

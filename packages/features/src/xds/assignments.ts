@@ -7,12 +7,12 @@
  */
 import { AppError, FairShares } from "@patina/base";
 import type { Cancel } from "@patina/view";
-import type { RegionalContext } from "../context.js";
-import { HostNames } from "../host-names.js";
-import type { AddressRewriter } from "../own-name.js";
-import { Assignment, type AssignmentContext } from "./assignment.js";
-import { type NameInterpretations, interpretationsOf } from "./readings.js";
-import { UpdateQueue } from "./update-queue.js";
+import type { RegionalContext } from "../context.ts";
+import { HostNames } from "../host-names.ts";
+import type { AddressRewriter } from "../own-name.ts";
+import { Assignment, type AssignmentContext } from "./assignment.ts";
+import { type NameInterpretations, interpretationsOf } from "./readings.ts";
+import { UpdateQueue } from "./update-queue.ts";
 
 export const defaultAssignmentLimits = {
   /** The usual limit on lists, each for a pair of a name and a client region. Beyond it, only the reserve is left. */

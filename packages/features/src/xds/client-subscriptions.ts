@@ -8,8 +8,8 @@
  */
 import { type AppError, asAppError } from "@patina/base";
 import type { Cancel, Clock } from "@patina/view";
-import type { Assignments, Subscription } from "./assignments.js";
-import { allowedInterpretations } from "./readings.js";
+import type { Assignments, Subscription } from "./assignments.ts";
+import { allowedInterpretations } from "./readings.ts";
 
 /**
  * A list that would take a response beyond this size goes into the next response, unless it is the response's first

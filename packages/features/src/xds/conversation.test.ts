@@ -3,9 +3,9 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { Clock } from "@patina/view";
 import { serveRegion } from "@patina/view-io/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { type AssignmentParts, Assignments } from "./assignments.js";
-import { Conversation } from "./conversation.js";
-import { TYPE } from "./messages.js";
+import { type AssignmentParts, Assignments } from "./assignments.ts";
+import { Conversation } from "./conversation.ts";
+import { TYPE } from "./messages.ts";
 
 class HandClock implements Clock {
   nowMs = 0;

@@ -8,8 +8,8 @@
  * never queued, so a slow client simply gets the latest lists when it reads again.
  */
 import { AppError } from "@patina/base";
-import { ClientSubscriptions, type SubscriptionOptions, TEXT_CHARS_MAX } from "./client-subscriptions.js";
-import { type DiscoveryRequest, encodeCluster, encodeListener, encodeResponse, TYPE } from "./messages.js";
+import { ClientSubscriptions, type SubscriptionOptions, TEXT_CHARS_MAX } from "./client-subscriptions.ts";
+import { type DiscoveryRequest, encodeCluster, encodeListener, encodeResponse, TYPE } from "./messages.ts";
 
 /** The most resource names of one type. A request with more closes the stream. */
 const NAMES_MAX = 5000;

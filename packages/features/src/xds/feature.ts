@@ -6,8 +6,8 @@
 import { addressSchema, type Feature } from "@patina/daemon";
 import { Counter, Gauge } from "prom-client";
 import { z } from "zod";
-import type { RegionalContext } from "../context.js";
-import { createLoopbackRewriter } from "../own-name.js";
+import type { RegionalContext } from "../context.ts";
+import { createLoopbackRewriter } from "../own-name.ts";
 
 const sections = {
   xds: z
@@ -49,7 +49,7 @@ export const xds: Feature<RegionalContext, typeof sections> = {
     if (config.xds === undefined) return;
     // The listener reads apps' machines from `view`, and turns them into endpoints by `rules`. If this host's name
     // resolves to a loopback address, `forOthers` replaces it with one that clients on other hosts can reach.
-    const { xdsProtocol } = await import("./listener.js");
+    const { xdsProtocol } = await import("./listener.ts");
     await daemon.listen({
       name: "xds.address",
       ...config.xds,

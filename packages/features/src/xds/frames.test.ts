@@ -1,7 +1,7 @@
 /** Requests that arrive in pieces, or cannot be read. */
 import { expect, test } from "vitest";
-import { framed, FrameReader } from "./frames.js";
-import { decodeRequest } from "./messages.js";
+import { framed, FrameReader } from "./frames.ts";
+import { decodeRequest } from "./messages.ts";
 
 test("messages are the same wherever the stream is cut", () => {
   const texts = ["first", "", "the third"];

@@ -3,7 +3,7 @@
  * Until a new name is resolved, the list would lack that machine, which could move its region's traffic elsewhere. This
  * class postpones the list's update until the first DNS lookup of each name has finished or timed out.
  */
-import type { HostNames } from "../host-names.js";
+import type { HostNames } from "../host-names.ts";
 
 export class HostNameWait {
   readonly #resolver: HostNames;

@@ -12,11 +12,11 @@ import type { ListenerAuth } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import type { View } from "@patina/view";
-import type { RegionalContext } from "../context.js";
-import type { AddressRewriter } from "../own-name.js";
-import { Assignments } from "./assignments.js";
-import { refuse } from "./grpc-status.js";
-import { type Monitoring, serveStream } from "./serve-stream.js";
+import type { RegionalContext } from "../context.ts";
+import type { AddressRewriter } from "../own-name.ts";
+import { Assignments } from "./assignments.ts";
+import { refuse } from "./grpc-status.ts";
+import { type Monitoring, serveStream } from "./serve-stream.ts";
 
 const METHOD = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 /** The most streams on one connection. A client needs only one, and HTTP/2 rejects any beyond the limit. */

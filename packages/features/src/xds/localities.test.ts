@@ -2,8 +2,8 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import { expect, test } from "vitest";
-import { localitiesOf } from "./localities.js";
-import { ReturnedRegions } from "./returned-regions.js";
+import { localitiesOf } from "./localities.ts";
+import { ReturnedRegions } from "./returned-regions.ts";
 
 const places = new Map([
   ["iad", { lat: 39, lon: -77 }],

@@ -7,8 +7,8 @@
  */
 import type { ConsulName } from "@patina/endpoints";
 import { type CallerList, callerList, type KnownApp, type EndpointSelection, type Viewpoint } from "@patina/placement";
-import { LocalityTargets } from "./locality-targets.js";
-import { type Locality, type RegionTargets, weightedLocalities } from "./weighted-localities.js";
+import { LocalityTargets } from "./locality-targets.ts";
+import { type Locality, type RegionTargets, weightedLocalities } from "./weighted-localities.ts";
 
 interface ClientView extends Viewpoint {
   /** The client's region. If it is missing or unknown, regions are ordered from this agent's point of view. */

@@ -5,7 +5,7 @@
  */
 import { isIP, SocketAddress } from "node:net";
 import { type Endpoint, WEIGHTS } from "@patina/endpoints";
-import type { RegionTargets, Target } from "./weighted-localities.js";
+import type { RegionTargets, Target } from "./weighted-localities.ts";
 
 type Resolver = (name: string) => readonly string[];
 

@@ -5,7 +5,7 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import protobuf from "protobufjs";
-import type { Locality } from "./weighted-localities.js";
+import type { Locality } from "./weighted-localities.ts";
 
 const { root } = protobuf.parse(`syntax = "proto3";
   message Empty {}

@@ -6,7 +6,7 @@
  * connections for 15 minutes, and would reuse them when fra returns. So fra returns with a new sub-zone, `return-TIME`,
  * which makes it a different locality.
  */
-import type { Locality } from "./weighted-localities.js";
+import type { Locality } from "./weighted-localities.ts";
 
 export class ReturnedRegions {
   readonly #emptied = new Set<string>();

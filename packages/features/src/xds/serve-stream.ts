@@ -10,11 +10,11 @@ import type { Daemon } from "@patina/daemon";
 import { systemClock } from "@patina/view-io";
 import { newNodeId } from "@patina/system";
 import type { Counter, Gauge } from "prom-client";
-import type { Assignments } from "./assignments.js";
-import { Conversation } from "./conversation.js";
-import { framed, FrameReader } from "./frames.js";
-import { finish, HEAD, refuse } from "./grpc-status.js";
-import { decodeRequest } from "./messages.js";
+import type { Assignments } from "./assignments.ts";
+import { Conversation } from "./conversation.ts";
+import { framed, FrameReader } from "./frames.ts";
+import { finish, HEAD, refuse } from "./grpc-status.ts";
+import { decodeRequest } from "./messages.ts";
 
 /** The most warnings that are logged for one stream. Further problems are only counted in the metrics. */
 const WARNINGS_MAX = 10;

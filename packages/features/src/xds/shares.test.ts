@@ -3,10 +3,10 @@ import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/placement";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { localitiesOf } from "./localities.js";
-import { allowedInterpretations, interpretationsOf } from "./readings.js";
-import { ReturnedRegions } from "./returned-regions.js";
-import type { Locality } from "./weighted-localities.js";
+import { localitiesOf } from "./localities.ts";
+import { allowedInterpretations, interpretationsOf } from "./readings.ts";
+import { ReturnedRegions } from "./returned-regions.ts";
+import type { Locality } from "./weighted-localities.ts";
 
 const NAMES = ["iad", "fra", "syd"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));

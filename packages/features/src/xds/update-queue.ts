@@ -4,7 +4,7 @@
  * this queue, where the apps take turns, so that one large or frequently changing app cannot delay the others.
  */
 import { type Clock, ThrottledApps } from "@patina/view";
-import type { Assignment } from "./assignment.js";
+import type { Assignment } from "./assignment.ts";
 
 /** The shortest interval between two updates of one app, because a deployment changes it many times in a row. */
 const GAP_MS = 20;

@@ -1,10 +1,10 @@
 /** One node under test, and two other members whose datagrams are written by hand. */
 import { type NodeId, Rng } from "@patina/base";
-import { defaultMembershipConfig } from "../config.js";
-import type { MembershipEffect } from "../effects.js";
-import type { Member } from "../member.js";
-import { Membership, type MembershipInput } from "../membership.js";
-import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "../message.js";
+import { defaultMembershipConfig } from "../config.ts";
+import type { MembershipEffect } from "../effects.ts";
+import type { Member } from "../member.ts";
+import { Membership, type MembershipInput } from "../membership.ts";
+import { decodeDatagram, encodeHeader, encodeMessage, type Message } from "../message.ts";
 
 export const WALL_MS = 1_700_000_000_000;
 export const cluster = { name: "iad", generation: 1 };

@@ -1,7 +1,7 @@
 /** The table of names, compared with a `Map`. */
 import { Rng } from "@patina/base";
 import { expect, test } from "vitest";
-import { NameTable } from "./name-table.js";
+import { NameTable } from "./name-table.ts";
 
 const PIECES = ["a", "b", "ab", "\u0000", "\u007f", "é", "\u0800", "🚀", "\ud83d", "\uffff", "x".repeat(130)];
 

@@ -5,8 +5,8 @@
  * rather than hashes, so it cannot mistake one name for another. A `Map` can hold only 16.7 million entries.
  */
 import { must } from "@patina/base";
-import { type Bytes, decodeName, emptyBytes, encodeName, PageReader, reserve } from "./page.js";
-import { EntryCursor, splitPage } from "./page-edits.js";
+import { type Bytes, decodeName, emptyBytes, encodeName, PageReader, reserve } from "./page.ts";
+import { EntryCursor, splitPage } from "./page-edits.ts";
 
 /** All tables share one cursor, so that a search allocates nothing. Each operation begins by positioning it. */
 const cursor = new EntryCursor();

@@ -3,7 +3,7 @@
  * patch into the page. An entry is encoded relative to its predecessor, so inserting or removing an entry also changes
  * the start of the next entry.
  */
-import { append, appendLength, type Bytes, decodeName, emptyBytes, encodeName, PageReader, reserve } from "./page.js";
+import { append, appendLength, type Bytes, decodeName, emptyBytes, encodeName, PageReader, reserve } from "./page.ts";
 
 // These objects are reused only to avoid allocations. They carry nothing from one edit to the next.
 const reusedPatch = emptyBytes();

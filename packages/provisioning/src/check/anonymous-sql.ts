@@ -5,7 +5,7 @@
 import { agentConfigSchema, anonymousRight } from "@patina/daemon";
 import { isLoopback, tryParseAddress } from "@patina/system";
 import { z } from "zod";
-import type { Finding } from "../finding.js";
+import type { Finding } from "../finding.ts";
 
 export const anonymousSqlSections = z.looseObject({
   api: agentConfigSchema.shape.api,

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { stringify } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
-import { checkAgent } from "./check-agent.js";
+import { checkAgent } from "./check-agent.ts";
 
 /** Returns a configuration whose listeners all have one port that is in use, and a function that saves such a file. */
 async function withTakenPort() {

@@ -14,16 +14,16 @@ import { regionalConfigSchema } from "@patina/regional";
 import type { Credentials } from "@patina/security";
 import { tryParseAddress } from "@patina/system";
 import { z } from "zod";
-import { catchAsFindings, type Finding } from "../finding.js";
-import { isAgentRunning } from "../hosts/running-agents.js";
-import type { Staged } from "../hosts/staging.js";
-import type { StartedSettings } from "../hosts/started-settings.js";
-import { anonymousSqlSections, checkAnonymousSql } from "./anonymous-sql.js";
-import type { MemberConfig } from "./checkpoint-store.js";
-import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
-import { checkAddress, checkOwnName, checkSeeds, type PortHolder } from "./network.js";
-import { checkSecrets, privatePaths } from "./open-secrets.js";
-import { checkStoreAsAgent, type Purpose } from "./store-as-agent.js";
+import { catchAsFindings, type Finding } from "../finding.ts";
+import { isAgentRunning } from "../hosts/running-agents.ts";
+import type { Staged } from "../hosts/staging.ts";
+import type { StartedSettings } from "../hosts/started-settings.ts";
+import { anonymousSqlSections, checkAnonymousSql } from "./anonymous-sql.ts";
+import type { MemberConfig } from "./checkpoint-store.ts";
+import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.ts";
+import { checkAddress, checkOwnName, checkSeeds, type PortHolder } from "./network.ts";
+import { checkSecrets, privatePaths } from "./open-secrets.ts";
+import { checkStoreAsAgent, type Purpose } from "./store-as-agent.ts";
 
 /** The Zod validators of the configuration sections that workers and routers have in common. */
 const { shape } = agentConfigSchema;

@@ -2,7 +2,7 @@
 import { ImitatedProvider } from "@patina/checkpoint/testing";
 import { agentConfigSchema } from "@patina/daemon";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { checkStore } from "./checkpoint-store.js";
+import { checkStore } from "./checkpoint-store.ts";
 
 test("only the key records and prefixes under v1/ are listed", async () => {
   const provider = await ImitatedProvider.start();

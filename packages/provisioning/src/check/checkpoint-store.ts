@@ -19,9 +19,9 @@ import {
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { parseAddress } from "@patina/system";
-import { type Finding, note, problem } from "../finding.js";
-import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
-import { otherSeeds } from "./network.js";
+import { type Finding, note, problem } from "../finding.ts";
+import { checkDirectoryStore, type AccessTest } from "./directory-store.ts";
+import { otherSeeds } from "./network.ts";
 
 const PEER_TIMEOUT_MS = 3000;
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { needsOtherUsers } from "@patina/base/testing";
 import { FileObjectStore, shareDirectory } from "@patina/checkpoint";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { checkDirectoryStore, type AccessTest } from "./directory-store.js";
-import type { Finding } from "../finding.js";
+import { checkDirectoryStore, type AccessTest } from "./directory-store.ts";
+import type { Finding } from "../finding.ts";
 
 const GROUP = 61_000;
 let dir: string;

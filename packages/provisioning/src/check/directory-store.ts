@@ -9,9 +9,9 @@ import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { FileObjectStore, isSharedWithGroup } from "@patina/checkpoint";
-import { type AgentUser, asUser, ROUTER_USER, type UnitUser } from "../hosts/agent-user.js";
-import { isHiddenByUnits } from "../hosts/unit-paths.js";
-import { type Finding, note, problem } from "../finding.js";
+import { type AgentUser, asUser, ROUTER_USER, type UnitUser } from "../hosts/agent-user.ts";
+import { isHiddenByUnits } from "../hosts/unit-paths.ts";
+import { type Finding, note, problem } from "../finding.ts";
 
 const WHAT = "checkpoint store";
 /** At each start, the unit makes the agent's user own this directory, unless the directory is a mount or is shared. */

@@ -21,7 +21,7 @@ import {
 } from "@patina/security";
 import { parseSchema } from "@patina/database";
 import { readSqlFiles, systemNow } from "@patina/system";
-import { type Finding, note, problem } from "../finding.js";
+import { type Finding, note, problem } from "../finding.ts";
 
 /** Throws for an invalid schema, instead of returning a problem. */
 export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly Finding[] {

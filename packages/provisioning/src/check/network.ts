@@ -5,7 +5,7 @@
  */
 import { type DaemonConfig, listenFailure } from "@patina/daemon";
 import { parseAddress, listenError, isLoopback, addressesOfName, whyUnreachable } from "@patina/system";
-import { type Finding, note, problem } from "../finding.js";
+import { type Finding, note, problem } from "../finding.ts";
 
 /** Who has a port if it is in use. `unknown` also covers a port that need not be free yet. */
 export type PortHolder = "agent" | "other" | "unknown";

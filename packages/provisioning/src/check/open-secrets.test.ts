@@ -2,7 +2,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { checkSecrets } from "./open-secrets.js";
+import { checkSecrets } from "./open-secrets.ts";
 
 function findingsFor(name: string, text: string, mode = 0o644, dirMode = 0o755, hasSocket = false): unknown {
   // A user's own temporary directory may be closed to others.

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { localConfigOf } from "@patina/daemon";
 import { z } from "zod";
-import { type Finding, note } from "../finding.js";
+import { type Finding, note } from "../finding.ts";
 
 /** Permission bits, as they apply to other users. */
 const READ = 0o4;

@@ -13,14 +13,14 @@ import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
 import type { DaemonConfig } from "@patina/daemon";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { catchAsFindings, type Finding, note } from "../finding.js";
-import { userOfUnit } from "../hosts/agent-user.js";
-import { DEFAULT_DIRECTORIES } from "../hosts/install.js";
-import { hasSystemd } from "../hosts/systemd.js";
-import { agentServiceOf } from "../hosts/units.js";
-import { checkStore, type MemberConfig } from "./checkpoint-store.js";
-import type { AccessTest } from "./directory-store.js";
-import { otherSeeds } from "./network.js";
+import { catchAsFindings, type Finding, note } from "../finding.ts";
+import { userOfUnit } from "../hosts/agent-user.ts";
+import { DEFAULT_DIRECTORIES } from "../hosts/install.ts";
+import { hasSystemd } from "../hosts/systemd.ts";
+import { agentServiceOf } from "../hosts/units.ts";
+import { checkStore, type MemberConfig } from "./checkpoint-store.ts";
+import type { AccessTest } from "./directory-store.ts";
+import { otherSeeds } from "./network.ts";
 
 /**
  * Who runs the check: an operator (`check`), or `patina join`. With `join-with-units` and `join-in-foreground`,

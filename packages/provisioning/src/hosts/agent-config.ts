@@ -6,8 +6,8 @@
 import { enrolledPaths } from "@patina/daemon";
 import { formatAddress } from "@patina/endpoints";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { featureSections } from "../feature-sections.js";
-import { type FleetPlan, type FleetHost, apiOf, portsOf } from "./fleet-plan.js";
+import { featureSections } from "../feature-sections.ts";
+import { type FleetPlan, type FleetHost, apiOf, portsOf } from "./fleet-plan.ts";
 
 /** The number of existing members that a new agent is configured to contact. It learns and remembers the others. */
 const SEEDS = 3;

@@ -15,9 +15,9 @@ import { type JoinToken, nodeOfKey, MACHINE_NAME, canonicalHost } from "@patina/
 import { tryParseAddress } from "@patina/system";
 import { parse } from "smol-toml";
 import { z } from "zod";
-import { GIVEN_ADDRESS } from "./enrolled-keys.js";
-import type { ChosenPorts } from "./fleet-plan.js";
-import type { Directories } from "./install.js";
+import { GIVEN_ADDRESS } from "./enrolled-keys.ts";
+import type { ChosenPorts } from "./fleet-plan.ts";
+import type { Directories } from "./install.ts";
 
 /** The options of `patina join URL --token TOKEN`. A signer is a worker that issues certificates to new hosts. */
 export interface Enrolment extends Directories {

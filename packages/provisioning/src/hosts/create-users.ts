@@ -10,8 +10,8 @@ import { AppError, messageOf } from "@patina/base";
 import { isSharedWithGroup } from "@patina/checkpoint";
 import { loadConfig } from "@patina/daemon";
 import { writePublic } from "@patina/system";
-import { ROUTER_USER, USER, hasUser, ROUTER_DROP_IN, groupsOf } from "./agent-user.js";
-import { writtenDirs, writingKeys } from "./unit-paths.js";
+import { ROUTER_USER, USER, hasUser, ROUTER_DROP_IN, groupsOf } from "./agent-user.ts";
+import { writtenDirs, writingKeys } from "./unit-paths.ts";
 
 const ROUTER_DROP_IN_TEXT = `# Written by \`patina join\`, because this router shares its host with a worker.
 [Service]

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readCredentialsFile } from "./own-stores.js";
+import { readCredentialsFile } from "./own-stores.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-credentials-"));
 afterAll(() => rmSync(dir, { recursive: true }));

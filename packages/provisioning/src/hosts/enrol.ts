@@ -19,13 +19,13 @@ import {
   chooseAddress,
   choosePorts,
   isLocalAddress,
-} from "./applicant.js";
-import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.js";
-import { checkPorts } from "./fleet-growth.js";
-import { enrolledBundleFor } from "./join-bundle.js";
-import { requestCertificate } from "./request-certificate.js";
-import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.js";
-import type { Received } from "./staging.js";
+} from "./applicant.ts";
+import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.ts";
+import { checkPorts } from "./fleet-growth.ts";
+import { enrolledBundleFor } from "./join-bundle.ts";
+import { requestCertificate } from "./request-certificate.ts";
+import { type Accepted, SIGNER_SPECIFIC_CODES, TRANSIENT_CODES } from "./signer-requests.ts";
+import type { Received } from "./staging.ts";
 
 /**
  * Enrols this host. A host that has enrolled before keeps its key, and therefore its node id. If the signer rejects the

@@ -19,7 +19,7 @@ import { formatKeyring, newKeyring } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.js";
+import { installKeys, removeOtherStoreKeys, repairKeyModes } from "./enrolled-keys.ts";
 
 const AGENT = 61_001;
 const STORE_KEY = "checkpoint-0123456789abcdef.json";

@@ -15,7 +15,7 @@ import {
   writePublic,
   writeSecret,
 } from "@patina/system";
-import { asUserSync, type UserIds } from "./agent-user.js";
+import { asUserSync, type UserIds } from "./agent-user.ts";
 
 /** The file that keeps `--address` for later runs. */
 export const GIVEN_ADDRESS = "address";

@@ -1,6 +1,6 @@
 /** Environment files as people write them. The values are those of systemd's own parser. */
 import { expect, test } from "vitest";
-import { checkShellOnlyVariables, readEnvironmentFile } from "./environment-file.js";
+import { checkShellOnlyVariables, readEnvironmentFile } from "./environment-file.ts";
 
 const read = (text: string, encoding: BufferEncoding = "utf8") =>
   readEnvironmentFile(Buffer.from(text, encoding), "iad.env");

@@ -5,7 +5,7 @@
  * suspicious line.
  */
 import { isUtf8 } from "node:buffer";
-import { type Finding, note } from "../finding.js";
+import { type Finding, note } from "../finding.ts";
 import {
   entriesIn,
   decodeValue,
@@ -13,7 +13,7 @@ import {
   type EnvironmentEntry,
   CONTINUED_COMMENT,
   splitValue,
-} from "./environment-syntax.js";
+} from "./environment-syntax.ts";
 
 export type Variables = Readonly<Record<string, string>>;
 

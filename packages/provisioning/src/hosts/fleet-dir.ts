@@ -18,19 +18,19 @@ import { keyFileNameOf, type KeyRing } from "@patina/checkpoint";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, type OwnStore } from "@patina/operator";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, removeDurably, writePublic, writeSecret } from "@patina/system";
-import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
-import { issueClient } from "../tls/client-dir.js";
-import { memberPathsIn } from "../tls/member-dir.js";
-import { readCertificate } from "../tls/read-certificate.js";
-import { AUTHORITY_DAYS } from "../tls/validity.js";
-import type { Variables } from "./environment-file.js";
-import { withSharedHostFlag } from "./fleet-growth.js";
-import { type FleetPlan, byCluster, parseSavedPlan, planToSave, apiOf, type FleetHost } from "./fleet-plan.js";
-import { variablesSchema } from "./host-settings.js";
-import { OwnStoreSecrets } from "./own-stores.js";
-import { type PlanSettings, withRegionsAndSettings, emptyPlan, withRegionRetired } from "./plan-changes.js";
-import { repairAndReadStoreKey } from "./store-key-check.js";
-import { StoreKeys } from "./store-keys.js";
+import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.ts";
+import { issueClient } from "../tls/client-dir.ts";
+import { memberPathsIn } from "../tls/member-dir.ts";
+import { readCertificate } from "../tls/read-certificate.ts";
+import { AUTHORITY_DAYS } from "../tls/validity.ts";
+import type { Variables } from "./environment-file.ts";
+import { withSharedHostFlag } from "./fleet-growth.ts";
+import { type FleetPlan, byCluster, parseSavedPlan, planToSave, apiOf, type FleetHost } from "./fleet-plan.ts";
+import { variablesSchema } from "./host-settings.ts";
+import { OwnStoreSecrets } from "./own-stores.ts";
+import { type PlanSettings, withRegionsAndSettings, emptyPlan, withRegionRetired } from "./plan-changes.ts";
+import { repairAndReadStoreKey } from "./store-key-check.ts";
+import { StoreKeys } from "./store-keys.ts";
 
 /** What a cluster's hosts receive for their checkpoints. */
 interface ClusterStore {

@@ -8,7 +8,7 @@
  */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { type FleetHost, type FleetPlan, portsOf, withoutDefaultPorts } from "./fleet-plan.js";
+import { type FleetHost, type FleetPlan, portsOf, withoutDefaultPorts } from "./fleet-plan.ts";
 
 const isRouter = ({ cluster }: FleetHost): boolean => cluster === GLOBAL_CLUSTER;
 

@@ -6,10 +6,10 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, existsSync, lstatSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
-import { type Finding, note } from "../finding.js";
-import { home } from "../programs.js";
-import { intendedUserOf, isSharedHost } from "./agent-user.js";
-import { agentServiceOf } from "./units.js";
+import { type Finding, note } from "../finding.ts";
+import { home } from "../programs.ts";
+import { intendedUserOf, isSharedHost } from "./agent-user.ts";
+import { agentServiceOf } from "./units.ts";
 
 const GROUP_AND_OTHERS = 0o077;
 

@@ -9,8 +9,8 @@ import { join, resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { makeDirectoryDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
-import { type Finding, note } from "../finding.js";
-import { readEnvironmentFile, type Variables } from "./environment-file.js";
+import { type Finding, note } from "../finding.ts";
+import { readEnvironmentFile, type Variables } from "./environment-file.ts";
 
 /** Whether the host runs a registrar, and whether its flags have just changed. */
 export type RegistrarFlags = "none" | "same" | "new";

@@ -8,9 +8,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { basename, dirname, join, resolve } from "node:path";
 import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeTogether } from "@patina/system";
-import { DIR_PLACEHOLDERS } from "./agent-config.js";
-import { installVariables } from "./host-settings.js";
-import type { JoinBundle } from "./join-bundle.js";
+import { DIR_PLACEHOLDERS } from "./agent-config.ts";
+import { installVariables } from "./host-settings.ts";
+import type { JoinBundle } from "./join-bundle.ts";
 
 export interface Directories {
   /** The directory for the configuration and the keys. */

@@ -16,14 +16,14 @@ import { readSecret } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { stringify } from "smol-toml";
 import { z } from "zod";
-import { type AuthorityDir, signersAuthorityIn } from "../tls/authority-dir.js";
-import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
-import { MEMBER_DAYS } from "../tls/validity.js";
-import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.js";
-import type { FleetDir } from "./fleet-dir.js";
-import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.js";
-import { variablesSchema } from "./host-settings.js";
-import { nextRotationRound } from "./rotation.js";
+import { type AuthorityDir, signersAuthorityIn } from "../tls/authority-dir.ts";
+import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.ts";
+import { MEMBER_DAYS } from "../tls/validity.ts";
+import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.ts";
+import type { FleetDir } from "./fleet-dir.ts";
+import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.ts";
+import { variablesSchema } from "./host-settings.ts";
+import { nextRotationRound } from "./rotation.ts";
 
 /** `join` runs as root, so a path must not be able to escape the configuration directory. */
 const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);

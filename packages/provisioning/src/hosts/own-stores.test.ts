@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { keyFileNameOf, newKeyRing } from "@patina/checkpoint";
 import { newBytes } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { FleetDir } from "./fleet-dir.js";
-import { planSchema } from "./fleet-plan.js";
-import { installJoinBundle } from "./install.js";
-import { type JoinBundle, joinBundleFor } from "./join-bundle.js";
-import { assertSeparateStore } from "./own-stores.js";
-import { prepareSigner } from "./signers.js";
+import { FleetDir } from "./fleet-dir.ts";
+import { planSchema } from "./fleet-plan.ts";
+import { installJoinBundle } from "./install.ts";
+import { type JoinBundle, joinBundleFor } from "./join-bundle.ts";
+import { assertSeparateStore } from "./own-stores.ts";
+import { prepareSigner } from "./signers.ts";
 
 const [SHARED, OWN] = ["s3://backups/shared", "s3://backups/fra"];
 const [sharedKey, ownKey] = [newKeyRing("encrypted", newBytes), newKeyRing("encrypted", newBytes)];

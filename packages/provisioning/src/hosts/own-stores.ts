@@ -16,9 +16,9 @@ import type { KeyRing, S3Credentials } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, placeOfStore } from "@patina/operator";
 import { readJsonFile, readTextFile, writeSecret } from "@patina/system";
 import { z } from "zod";
-import type { Variables } from "./environment-file.js";
-import type { FleetPlan } from "./fleet-plan.js";
-import { StoreKeys } from "./store-keys.js";
+import type { Variables } from "./environment-file.ts";
+import type { FleetPlan } from "./fleet-plan.ts";
+import { StoreKeys } from "./store-keys.ts";
 
 /** The variables that select an identity at S3. Those of the fleet are for the shared store. */
 const CREDENTIAL_VARIABLE = /^AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|PROFILE|ROLE_ARN)$/;

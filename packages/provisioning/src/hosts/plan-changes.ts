@@ -3,8 +3,8 @@
  * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
  * back. A host is forgotten instead if another agent has taken its ports meanwhile.
  */
-import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.js";
-import type { FleetPlan, FleetHost } from "./fleet-plan.js";
+import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.ts";
+import type { FleetPlan, FleetHost } from "./fleet-plan.ts";
 
 /** Settings that are left out stay as they are. `false` removes one. */
 export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &

@@ -13,15 +13,15 @@ import { regionalConfigSchema } from "@patina/regional";
 import { readSecurity } from "@patina/security";
 import { parse } from "smol-toml";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { checkAgent } from "../check/check-agent.js";
-import { memberPathsIn } from "../tls/member-dir.js";
-import { readEnvironmentFile } from "./environment-file.js";
-import { FleetDir } from "./fleet-dir.js";
-import { planSchema } from "./fleet-plan.js";
-import { installRegisterFlags, installVariables } from "./host-settings.js";
-import { installJoinBundle } from "./install.js";
-import { joinBundleFor, readJoinBundle } from "./join-bundle.js";
-import { checkStaged } from "./staging.js";
+import { checkAgent } from "../check/check-agent.ts";
+import { memberPathsIn } from "../tls/member-dir.ts";
+import { readEnvironmentFile } from "./environment-file.ts";
+import { FleetDir } from "./fleet-dir.ts";
+import { planSchema } from "./fleet-plan.ts";
+import { installRegisterFlags, installVariables } from "./host-settings.ts";
+import { installJoinBundle } from "./install.ts";
+import { joinBundleFor, readJoinBundle } from "./join-bundle.ts";
+import { checkStaged } from "./staging.ts";
 
 /** File contents by path, in base64. */
 type Files = Readonly<Record<string, string>>;

@@ -9,10 +9,10 @@ import { must } from "@patina/base";
 import { keyFileNameOf } from "@patina/checkpoint";
 import { parse } from "smol-toml";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readEnvironmentFile } from "./environment-file.js";
-import { FleetDir } from "./fleet-dir.js";
-import { installJoinBundle } from "./install.js";
-import { joinBundleFor, readJoinBundle } from "./join-bundle.js";
+import { readEnvironmentFile } from "./environment-file.ts";
+import { FleetDir } from "./fleet-dir.ts";
+import { installJoinBundle } from "./install.ts";
+import { joinBundleFor, readJoinBundle } from "./join-bundle.ts";
 
 interface Released {
   readonly writtenAt: string;

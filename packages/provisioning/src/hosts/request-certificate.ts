@@ -6,8 +6,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type ErrorCode, Rng } from "@patina/base";
 import { newSeed, systemNow } from "@patina/system";
-import type { Applicant, Enrolment } from "./applicant.js";
-import { type Accepted, askSigners, isNameOrAddressTaken, isTransient } from "./signer-requests.js";
+import type { Applicant, Enrolment } from "./applicant.ts";
+import { type Accepted, askSigners, isNameOrAddressTaken, isTransient } from "./signer-requests.ts";
 
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;

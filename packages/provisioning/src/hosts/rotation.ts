@@ -29,10 +29,10 @@ import {
 } from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
-import { createAuthorityDir, signersAuthorityIn, stopTrustingReplacedCas } from "../tls/authority-dir.js";
-import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
-import type { FleetDir } from "./fleet-dir.js";
-import { type FleetHost, apiOf } from "./fleet-plan.js";
+import { createAuthorityDir, signersAuthorityIn, stopTrustingReplacedCas } from "../tls/authority-dir.ts";
+import { AUTHORITY_DAYS, validFor } from "../tls/validity.ts";
+import type { FleetDir } from "./fleet-dir.ts";
+import { type FleetHost, apiOf } from "./fleet-plan.ts";
 
 export const ROUNDS = ["trust", "use", "forget"] as const;
 export type Round = (typeof ROUNDS)[number];

@@ -14,9 +14,9 @@ import { memberNameOf } from "@patina/security";
 import { parseAddress } from "@patina/system";
 import { parse } from "smol-toml";
 import { z } from "zod";
-import { type Finding, problem } from "../finding.js";
-import type { Directories } from "./install.js";
-import type { JoinBundle } from "./join-bundle.js";
+import { type Finding, problem } from "../finding.ts";
+import type { Directories } from "./install.ts";
+import type { JoinBundle } from "./join-bundle.ts";
 
 const listener = z.object({ address: z.string().optional() }).optional();
 const listeners = z.object({ gossip: listener, dns: listener });

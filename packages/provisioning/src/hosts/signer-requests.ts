@@ -11,8 +11,8 @@ import { API } from "@patina/contract";
 import { callSigner } from "@patina/daemon";
 import { canonicalHost, signEnrolmentRequest } from "@patina/security";
 import { z } from "zod";
-import type { Applicant } from "./applicant.js";
-import { planSchema } from "./fleet-plan.js";
+import type { Applicant } from "./applicant.ts";
+import { planSchema } from "./fleet-plan.ts";
 
 /** Errors that may go away after a while. */
 export const TRANSIENT_CODES: ReadonlySet<ErrorCode> = new Set(["agent-unreachable", "not-ready", "too-many"]);

@@ -8,10 +8,10 @@ import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
-import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";
-import type { FleetDir } from "./fleet-dir.js";
-import { type FleetHost, apiOf } from "./fleet-plan.js";
-import { hostsInRound, nextRotationRound } from "./rotation.js";
+import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.ts";
+import type { FleetDir } from "./fleet-dir.ts";
+import { type FleetHost, apiOf } from "./fleet-plan.ts";
+import { hostsInRound, nextRotationRound } from "./rotation.ts";
 
 /** The maximum number of networks in a token. It keeps an enrolment request within the signer's size limit. */
 const NETWORKS_MAX = 32;

@@ -7,9 +7,9 @@ import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync 
 import { dirname, join, resolve } from "node:path";
 import { localConfigOf } from "@patina/daemon";
 import { makeDirectoryDurably, removeDurably } from "@patina/system";
-import type { Finding } from "../finding.js";
-import { type Directories, planConfig } from "./install.js";
-import type { JoinBundle } from "./join-bundle.js";
+import type { Finding } from "../finding.ts";
+import { type Directories, planConfig } from "./install.ts";
+import type { JoinBundle } from "./join-bundle.ts";
 
 /** What a host has received from a join bundle or a signer, and has not installed yet. */
 export interface Received {

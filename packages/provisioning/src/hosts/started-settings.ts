@@ -7,13 +7,13 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { messageOf } from "@patina/base";
-import { type Finding, note } from "../finding.js";
-import { home } from "../programs.js";
-import { intendedUserOf, readUnitProperties } from "./agent-user.js";
-import { readEnvironmentFile, type Variables } from "./environment-file.js";
-import { bytesOf, fleetVariableNames } from "./host-settings.js";
-import { DEFAULT_DIRECTORIES, needsRestart } from "./install.js";
-import { agentServiceOf } from "./units.js";
+import { type Finding, note } from "../finding.ts";
+import { home } from "../programs.ts";
+import { intendedUserOf, readUnitProperties } from "./agent-user.ts";
+import { readEnvironmentFile, type Variables } from "./environment-file.ts";
+import { bytesOf, fleetVariableNames } from "./host-settings.ts";
+import { DEFAULT_DIRECTORIES, needsRestart } from "./install.ts";
+import { agentServiceOf } from "./units.ts";
 
 const RECORDS = "/run/patina-settings";
 

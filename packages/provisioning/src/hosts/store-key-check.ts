@@ -11,8 +11,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore } from "@patina/checkpoint";
 import { isSameStore } from "@patina/operator";
-import type { FleetPlan } from "./fleet-plan.js";
-import type { StoreKeys } from "./store-keys.js";
+import type { FleetPlan } from "./fleet-plan.ts";
+import type { StoreKeys } from "./store-keys.ts";
 
 interface FleetFiles {
   readonly dir: string;

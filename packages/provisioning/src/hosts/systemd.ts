@@ -12,14 +12,14 @@ import { promisify } from "node:util";
 import { AppError, messageOf } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
 import { syncTreeToDisk, writePublic } from "@patina/system";
-import { home } from "../programs.js";
-import { intendedUserOf } from "./agent-user.js";
-import { grantAgentsReadAccess } from "./host-access.js";
-import { DEFAULT_DIRECTORIES, type Directories } from "./install.js";
-import { type StartWaitOptions, watchStart } from "./start-watch.js";
-import { ensureStartedSettings, isAgentOutdated, runsWithOtherValues } from "./started-settings.js";
-import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
-import { agentServiceOf, type Changes, unitsOf, type Unit } from "./units.js";
+import { home } from "../programs.ts";
+import { intendedUserOf } from "./agent-user.ts";
+import { grantAgentsReadAccess } from "./host-access.ts";
+import { DEFAULT_DIRECTORIES, type Directories } from "./install.ts";
+import { type StartWaitOptions, watchStart } from "./start-watch.ts";
+import { ensureStartedSettings, isAgentOutdated, runsWithOtherValues } from "./started-settings.ts";
+import { dropInText, writingKeys, writtenDirs } from "./unit-paths.ts";
+import { agentServiceOf, type Changes, unitsOf, type Unit } from "./units.ts";
 
 const UNITS = "/etc/systemd/system";
 /**

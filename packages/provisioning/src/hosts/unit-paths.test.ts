@@ -1,6 +1,6 @@
 /** The drop-in that opens the places of a configuration to the agent. */
 import { expect, test } from "vitest";
-import { dropInText, writtenDirs } from "./unit-paths.js";
+import { dropInText, writtenDirs } from "./unit-paths.ts";
 
 const api = { local: { address: "unix:/var/lib/patina/iad/api.sock" } };
 const linesOf = (text: string): string[] => text.split("\n").filter((line) => line.includes("="));

@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { home } from "../programs.js";
-import type { RegistrarFlags } from "./host-settings.js";
+import { home } from "../programs.ts";
+import type { RegistrarFlags } from "./host-settings.ts";
 
 export function agentServiceOf(cluster: string): string {
   return cluster === GLOBAL_CLUSTER ? "patina-global.service" : `patina-regional@${cluster}.service`;

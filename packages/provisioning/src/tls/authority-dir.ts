@@ -35,8 +35,8 @@ import {
   writeSecret,
   writeTogether,
 } from "@patina/system";
-import { readCertificate } from "./read-certificate.js";
-import { validFor } from "./validity.js";
+import { readCertificate } from "./read-certificate.ts";
+import { validFor } from "./validity.ts";
 
 export interface AuthorityDir {
   readonly authority: Authority;

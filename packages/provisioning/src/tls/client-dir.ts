@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { clientNameOf, clientUri, expiryOf, issueClientCertificate } from "@patina/security";
 import { makeDirectoryDurably, newNodeId, systemNow, writePublic, writeTogether } from "@patina/system";
-import type { AuthorityDir } from "./authority-dir.js";
-import { validFor } from "./validity.js";
+import type { AuthorityDir } from "./authority-dir.ts";
+import { validFor } from "./validity.ts";
 
 export interface NewClient {
   readonly name: string;

@@ -19,9 +19,9 @@ import {
   type Role,
 } from "@patina/security";
 import { newNodeId, systemNow, writePublic, writeSecret, writeTogether } from "@patina/system";
-import type { AuthorityDir } from "./authority-dir.js";
-import { readCertificate } from "./read-certificate.js";
-import { DAY_MS, validFor } from "./validity.js";
+import type { AuthorityDir } from "./authority-dir.ts";
+import { readCertificate } from "./read-certificate.ts";
+import { DAY_MS, validFor } from "./validity.ts";
 
 export interface NewMember {
   readonly role: Role;

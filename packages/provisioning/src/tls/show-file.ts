@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { decodePem } from "@patina/system";
 import { authorityClusterOf, clientNameOf, expiryOf, memberNameOf, parseKeyring, readSecret } from "@patina/security";
-import { readCertificate } from "./read-certificate.js";
+import { readCertificate } from "./read-certificate.ts";
 
 export interface ShownCertificate {
   readonly kind: "authority" | "member" | "other";

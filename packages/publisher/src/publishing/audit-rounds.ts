@@ -8,9 +8,9 @@
  *                └──some differ──► rows of some parts ──► of the next ones … ──► idle
  */
 import { INDEX_PARTS_MAX, type IndexParts } from "@patina/base";
-import type { Summary } from "../summary.js";
-import type { PublisherConfig } from "./config.js";
-import type { PublisherEffect, IndexSums } from "./messages.js";
+import type { Summary } from "../summary.ts";
+import type { PublisherConfig } from "./config.ts";
+import type { PublisherEffect, IndexSums } from "./messages.ts";
 
 export type AuditRequest = Extract<PublisherEffect, { kind: "read-sums" | "read-index" }>;
 

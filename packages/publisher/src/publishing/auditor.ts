@@ -8,12 +8,12 @@
  * 3. Otherwise, `audit` requests the rows of the differing parts, a few parts per round. `onIndex` repairs the rows.
  */
 import type { Now } from "@patina/base";
-import type { AuditRounds } from "./audit-rounds.js";
-import type { PublisherConfig } from "./config.js";
-import type { IndexedRow, IndexSums } from "./messages.js";
-import type { Outbox } from "./outbox.js";
-import type { EffectQueue } from "./effect-queue.js";
-import type { SummaryKeeper } from "./summary-keeper.js";
+import type { AuditRounds } from "./audit-rounds.ts";
+import type { PublisherConfig } from "./config.ts";
+import type { IndexedRow, IndexSums } from "./messages.ts";
+import type { Outbox } from "./outbox.ts";
+import type { EffectQueue } from "./effect-queue.ts";
+import type { SummaryKeeper } from "./summary-keeper.ts";
 
 export class Auditor {
   readonly #config: PublisherConfig;

@@ -1,6 +1,6 @@
 /** The publisher's timings and limits. All agents use the same, so that a new publisher behaves like the previous one. */
 import { assert } from "@patina/base";
-import { checkSummaryConfig, defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "../config.js";
+import { checkSummaryConfig, defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "../config.ts";
 
 export interface PublisherConfig {
   /** The limits of the published list (the "summary"), and the delays before an app is removed from it. */

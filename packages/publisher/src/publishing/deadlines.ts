@@ -4,7 +4,7 @@
  * been cancelled or replaced by an earlier one. No timer repeats by itself.
  */
 import type { Now } from "@patina/base";
-import type { PublisherEffect, Deadline } from "./messages.js";
+import type { PublisherEffect, Deadline } from "./messages.ts";
 
 export class Deadlines {
   readonly #atMs = new Map<Deadline, number>();

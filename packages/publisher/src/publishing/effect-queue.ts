@@ -4,8 +4,8 @@
  * only the earliest counts.
  */
 import type { Now } from "@patina/base";
-import { Deadlines } from "./deadlines.js";
-import type { PublisherEffect, Deadline } from "./messages.js";
+import { Deadlines } from "./deadlines.ts";
+import type { PublisherEffect, Deadline } from "./messages.ts";
 
 export class EffectQueue {
   readonly #deadlines = new Deadlines();

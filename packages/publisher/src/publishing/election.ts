@@ -9,10 +9,10 @@
  *   `PublisherFailover` lets a watching agent stand in.
  */
 import { isUpFor, type Now, rendezvous } from "@patina/base";
-import type { PublisherConfig } from "./config.js";
-import type { PublisherFailover } from "./publisher-failover.js";
-import { seesHalf } from "./quorum.js";
-import type { RegionView } from "./region-view.js";
+import type { PublisherConfig } from "./config.ts";
+import type { PublisherFailover } from "./publisher-failover.ts";
+import { seesHalf } from "./quorum.ts";
+import type { RegionView } from "./region-view.ts";
 
 /**
  * An unfit agent checks the heartbeat at least as often as the agent at this place. If no reports get through, every

@@ -3,9 +3,9 @@
  * that the region is alive, at which URLs its agents can be reached, and how many apps it has.
  */
 import { isUpFor, usableApi } from "@patina/base";
-import type { Summary } from "../summary.js";
-import type { Heartbeat } from "./messages.js";
-import type { RegionView } from "./region-view.js";
+import type { Summary } from "../summary.ts";
+import type { Heartbeat } from "./messages.ts";
+import type { RegionView } from "./region-view.ts";
 
 /** `summary` is the region's list of apps. At most `apisMax` URLs are listed, beginning with this agent's. */
 export function heartbeatOf(view: RegionView, summary: Summary, apisMax: number): Heartbeat {

@@ -1,12 +1,12 @@
 /** Which differences between the index and this agent's data are corrected, and when. */
 import { hlcFromMs } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import type { PlacementClass } from "../rows.js";
-import { Summary } from "../summary.js";
-import { testPublisherConfig as config } from "./config.js";
-import { IndexAudit } from "./index-audit.js";
-import type { IndexedRow } from "./messages.js";
-import type { RegionMember, RegionView } from "./region-view.js";
+import type { PlacementClass } from "../rows.ts";
+import { Summary } from "../summary.ts";
+import { testPublisherConfig as config } from "./config.ts";
+import { IndexAudit } from "./index-audit.ts";
+import type { IndexedRow } from "./messages.ts";
+import type { RegionMember, RegionView } from "./region-view.ts";
 
 const DATA = hlcFromMs(1_000_000);
 const LATER = hlcFromMs(1_000_500);

@@ -8,10 +8,10 @@
  * - The row would be removed, but it is not yet known how many other rows will be removed too.
  */
 import { amongParts as inBuckets, type IndexParts, type Now, partOf as bucketOf } from "@patina/base";
-import type { IndexRow } from "../summary-messages.js";
-import type { IndexedRow } from "./messages.js";
-import type { NewerRow } from "./newer-rows.js";
-import { compareRows, type LocalRegion } from "./row-comparison.js";
+import type { IndexRow } from "../summary-messages.ts";
+import type { IndexedRow } from "./messages.ts";
+import type { NewerRow } from "./newer-rows.ts";
+import { compareRows, type LocalRegion } from "./row-comparison.ts";
 
 /** An audit reads the index in rounds, each of which covers some hash buckets of app names. */
 export interface Round {

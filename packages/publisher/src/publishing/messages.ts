@@ -6,10 +6,10 @@
  * In every message, `to` identifies a router by its position in the region's order of preference.
  */
 import type { Hlc, IndexParts } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import type { SummaryCounts, SummaryEffect, SummaryTimer } from "../summary-messages.js";
-import type { OutboxEffect } from "./outbox.js";
-import type { PublishedHeartbeat } from "./publisher-failover.js";
+import type { PlacementClass } from "../rows.ts";
+import type { SummaryCounts, SummaryEffect, SummaryTimer } from "../summary-messages.ts";
+import type { OutboxEffect } from "./outbox.ts";
+import type { PublishedHeartbeat } from "./publisher-failover.ts";
 
 /** One app's row in the index. */
 export interface IndexedRow {

@@ -6,10 +6,10 @@
  * agent therefore waits for the change before it treats the row as wrong.
  */
 import { type Hlc, hlcToMs, isUpFor, type Now } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import type { PublisherConfig } from "./config.js";
-import { seesMost } from "./quorum.js";
-import type { RegionView } from "./region-view.js";
+import type { PlacementClass } from "../rows.ts";
+import type { PublisherConfig } from "./config.ts";
+import { seesMost } from "./quorum.ts";
+import type { RegionView } from "./region-view.ts";
 
 /** An index row whose change the agent is waiting for. */
 export interface NewerRow {

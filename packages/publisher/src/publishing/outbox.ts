@@ -7,8 +7,8 @@
  *                     └──failed──► waiting for the retry ──► sending
  */
 import type { Hlc } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import type { PublisherConfig } from "./config.js";
+import type { PlacementClass } from "../rows.ts";
+import type { PublisherConfig } from "./config.ts";
 
 export interface SummaryRow {
   readonly app: string;

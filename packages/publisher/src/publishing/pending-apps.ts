@@ -7,8 +7,8 @@
  * rows. An app whose name the index would reject is treated as gone.
  */
 import { appNameProblem } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import type { RegionView } from "./region-view.js";
+import type { PlacementClass } from "../rows.ts";
+import type { RegionView } from "./region-view.ts";
 
 export interface ExaminedApp {
   readonly app: string;

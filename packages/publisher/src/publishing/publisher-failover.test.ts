@@ -1,12 +1,12 @@
 /** Which agent publishes when the first one cannot. */
 import { rendezvous } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { Publisher } from "./publisher.js";
-import { testPublisherConfig as config } from "./config.js";
-import type { PublisherEffect, PublisherInput } from "./messages.js";
-import type { SummaryRow } from "./outbox.js";
-import type { RegionMember, RegionView } from "./region-view.js";
-import { type PublishedHeartbeat, PublisherFailover } from "./publisher-failover.js";
+import { Publisher } from "./publisher.ts";
+import { testPublisherConfig as config } from "./config.ts";
+import type { PublisherEffect, PublisherInput } from "./messages.ts";
+import type { SummaryRow } from "./outbox.ts";
+import type { RegionMember, RegionView } from "./region-view.ts";
+import { type PublishedHeartbeat, PublisherFailover } from "./publisher-failover.ts";
 
 const [FIRST = "", SECOND = "", THIRD = ""] = rendezvous("border", ["a", "b", "c"]);
 const apiOf = (node: string): string => `http://${node}`;

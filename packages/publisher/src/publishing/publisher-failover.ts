@@ -12,7 +12,7 @@
  * region, because it may be isolated, or a clone of another host.
  */
 import { type Now, usableApi } from "@patina/base";
-import type { PublisherConfig } from "./config.js";
+import type { PublisherConfig } from "./config.ts";
 
 /** The region's last heartbeat at a router. */
 export interface PublishedHeartbeat {

@@ -3,11 +3,11 @@
  * changed apps that are still to be examined, and the audit of the index. It grows with the number of apps, so only the
  * publisher and the next few agents in line hold it.
  */
-import { Summary } from "../summary.js";
-import type { PublisherConfig } from "./config.js";
-import { IndexAudit } from "./index-audit.js";
-import { PendingApps } from "./pending-apps.js";
-import type { RegionView } from "./region-view.js";
+import { Summary } from "../summary.ts";
+import type { PublisherConfig } from "./config.ts";
+import { IndexAudit } from "./index-audit.ts";
+import { PendingApps } from "./pending-apps.ts";
+import type { RegionView } from "./region-view.ts";
 
 export interface PublisherState {
   readonly summary: Summary;

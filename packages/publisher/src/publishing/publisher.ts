@@ -11,18 +11,18 @@
  * 3. The summary has changed, so `handle` returns a request that sends the app's index row to a router.
  */
 import { type Now, unreachable } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import { AuditRounds } from "./audit-rounds.js";
-import { type PublisherConfig, checkPublisherConfig } from "./config.js";
-import type { PublisherCounts, PublisherEffect, PublisherInput, PublisherTimer } from "./messages.js";
-import { Outbox } from "./outbox.js";
-import { PublisherFailover } from "./publisher-failover.js";
-import type { RegionView } from "./region-view.js";
-import { Auditor } from "./auditor.js";
-import { EffectQueue } from "./effect-queue.js";
-import { heartbeatOf } from "./heartbeat.js";
-import { RoleReview } from "./role-review.js";
-import { SummaryKeeper } from "./summary-keeper.js";
+import type { PlacementClass } from "../rows.ts";
+import { AuditRounds } from "./audit-rounds.ts";
+import { type PublisherConfig, checkPublisherConfig } from "./config.ts";
+import type { PublisherCounts, PublisherEffect, PublisherInput, PublisherTimer } from "./messages.ts";
+import { Outbox } from "./outbox.ts";
+import { PublisherFailover } from "./publisher-failover.ts";
+import type { RegionView } from "./region-view.ts";
+import { Auditor } from "./auditor.ts";
+import { EffectQueue } from "./effect-queue.ts";
+import { heartbeatOf } from "./heartbeat.ts";
+import { RoleReview } from "./role-review.ts";
+import { SummaryKeeper } from "./summary-keeper.ts";
 
 export interface PublisherOptions {
   readonly view: RegionView;

@@ -3,7 +3,7 @@
  * apps to the global index. The regional agent implements it, so that this package does not depend on the database.
  */
 import { type Hlc, type MemberState } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
+import type { PlacementClass } from "../rows.ts";
 
 export interface RegionMember {
   readonly nodeId: string;

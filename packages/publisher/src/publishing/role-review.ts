@@ -4,13 +4,13 @@
  * few keep a summary so that they can take over at once.
  */
 import type { Now } from "@patina/base";
-import type { PublisherConfig } from "./config.js";
-import type { EffectQueue } from "./effect-queue.js";
-import { Election, isFitToPublish } from "./election.js";
-import type { Outbox } from "./outbox.js";
-import type { PublisherFailover } from "./publisher-failover.js";
-import type { RegionView } from "./region-view.js";
-import type { SummaryKeeper } from "./summary-keeper.js";
+import type { PublisherConfig } from "./config.ts";
+import type { EffectQueue } from "./effect-queue.ts";
+import { Election, isFitToPublish } from "./election.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PublisherFailover } from "./publisher-failover.ts";
+import type { RegionView } from "./region-view.ts";
+import type { SummaryKeeper } from "./summary-keeper.ts";
 
 interface Components {
   readonly view: RegionView;

@@ -7,12 +7,12 @@
  * correction that is older than its row. A later timestamp thus overwrites the row, and an earlier timestamp spares it.
  */
 import type { Hlc, Now } from "@patina/base";
-import type { IndexRow as AnnotatedRow } from "../summary-messages.js";
-import type { Summary } from "../summary.js";
-import type { PublisherConfig } from "./config.js";
-import type { IndexedRow } from "./messages.js";
-import { isWaitOver, type NewerRow, presenceLevel } from "./newer-rows.js";
-import type { RegionView } from "./region-view.js";
+import type { IndexRow as AnnotatedRow } from "../summary-messages.ts";
+import type { Summary } from "../summary.ts";
+import type { PublisherConfig } from "./config.ts";
+import type { IndexedRow } from "./messages.ts";
+import { isWaitOver, type NewerRow, presenceLevel } from "./newer-rows.ts";
+import type { RegionView } from "./region-view.ts";
 
 /** How many successive corrections of one row are recognised as such. Each adds one tick to the row's timestamp. */
 const CORRECTIONS_MAX = 64n;

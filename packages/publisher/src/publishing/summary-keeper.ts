@@ -7,15 +7,15 @@
  * 3. `stepSummary` passes the class to the summary, and puts any changed row in the outbox for sending.
  */
 import { appNameProblem, type Now } from "@patina/base";
-import type { PlacementClass } from "../rows.js";
-import type { SummaryInput } from "../summary-messages.js";
-import type { AuditRounds } from "./audit-rounds.js";
-import type { PublisherConfig } from "./config.js";
-import { type PublisherState, newPublisherState } from "./publisher-state.js";
-import type { PublisherCounts } from "./messages.js";
-import type { Outbox } from "./outbox.js";
-import type { RegionView } from "./region-view.js";
-import type { EffectQueue } from "./effect-queue.js";
+import type { PlacementClass } from "../rows.ts";
+import type { SummaryInput } from "../summary-messages.ts";
+import type { AuditRounds } from "./audit-rounds.ts";
+import type { PublisherConfig } from "./config.ts";
+import { type PublisherState, newPublisherState } from "./publisher-state.ts";
+import type { PublisherCounts } from "./messages.ts";
+import type { Outbox } from "./outbox.ts";
+import type { RegionView } from "./region-view.ts";
+import type { EffectQueue } from "./effect-queue.ts";
 
 export class SummaryKeeper {
   readonly #view: RegionView;

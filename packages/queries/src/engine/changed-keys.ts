@@ -4,7 +4,7 @@
  * are dropped, and the queries that read the table have to run again in full.
  */
 import { assert, type SqlValue } from "@patina/base";
-import { keyText } from "./value-text.js";
+import { keyText } from "./value-text.ts";
 
 /** Keys of a table whose rows may have changed. */
 export interface TableKeys {

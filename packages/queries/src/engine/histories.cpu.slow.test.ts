@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { type Change, type ChangedRow, Rng } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
 import { expect, test } from "vitest";
-import { resultOf } from "../testing/follower.js";
-import { commit, type Following, LocalQueries, openStore } from "../testing/local-queries.js";
-import { RandomQueries, type RandomQuery } from "../testing/random-queries.js";
-import { RandomTables } from "../testing/random-tables.js";
+import { resultOf } from "../testing/follower.ts";
+import { commit, type Following, LocalQueries, openStore } from "../testing/local-queries.ts";
+import { RandomQueries, type RandomQuery } from "../testing/random-queries.ts";
+import { RandomTables } from "../testing/random-tables.ts";
 
 /** `PATINA_PROOF=250 npm test -- engine/histories` runs 10,000 histories. */
 const BATCHES = 4 * Number(process.env["PATINA_PROOF"] ?? 1);

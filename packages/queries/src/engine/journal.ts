@@ -6,9 +6,9 @@
  */
 import { deserialize, serialize } from "node:v8";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import type { LiveQueriesLimits } from "./limits.js";
-import type { Counters, LiveRow, RowChanges } from "./live-rows.js";
-import { type QuerySpec, storedSpecs } from "./query-spec.js";
+import type { LiveQueriesLimits } from "./limits.ts";
+import type { Counters, LiveRow, RowChanges } from "./live-rows.ts";
+import { type QuerySpec, storedSpecs } from "./query-spec.ts";
 
 export interface StoredQuery extends Counters {
   /** The query's key in the journal's tables. Clients know the query by its `id`. */

@@ -4,7 +4,7 @@
  * lets clients see one update instead. Rows are paired if their first cells are equal, or if the new result has just
  * one row, and just one was removed.
  */
-import type { KeyedCells } from "./whole-runs.js";
+import type { KeyedCells } from "./whole-runs.ts";
 
 /**
  * `oldRows[i]` is the row that `result[i]` replaces, or undefined if `result[i]` seems new. This fills those gaps by

@@ -7,11 +7,11 @@ import { type ChangedRow, must, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { bindable } from "@patina/database/threads";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { LiveQueriesLimits } from "./limits.js";
-import type { LiveParams } from "./live-parameters.js";
-import type { LiveView } from "./live-view.js";
-import { resultOf } from "../testing/follower.js";
-import { commit, LocalQueries, openStore } from "../testing/local-queries.js";
+import type { LiveQueriesLimits } from "./limits.ts";
+import type { LiveParams } from "./live-parameters.ts";
+import type { LiveView } from "./live-view.ts";
+import { resultOf } from "../testing/follower.ts";
+import { commit, LocalQueries, openStore } from "../testing/local-queries.ts";
 
 const SCHEMA = `
 CREATE TABLE machines (

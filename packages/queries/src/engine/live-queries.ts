@@ -11,17 +11,17 @@
  */
 import { type AppError, FairShares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { TableKeys } from "./changed-keys.js";
-import { Deadline } from "./increments/deadline.js";
-import { QueryIndex } from "./increments/query-index.js";
-import type { Journal, StoredQuery } from "./journal.js";
-import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.js";
-import { LiveQuery } from "./live-query.js";
-import { createView, type LiveView, shortHash } from "./live-view.js";
-import { QueryCapacity } from "./query-capacity.js";
-import type { QueryContext, RunPorts } from "./query-context.js";
-import { hashOfSpec, type QuerySpec, sizeOfSpec } from "./query-spec.js";
-import { addLiveFunctions } from "./sql-functions.js";
+import type { TableKeys } from "./changed-keys.ts";
+import { Deadline } from "./increments/deadline.ts";
+import { QueryIndex } from "./increments/query-index.ts";
+import type { Journal, StoredQuery } from "./journal.ts";
+import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.ts";
+import { LiveQuery } from "./live-query.ts";
+import { createView, type LiveView, shortHash } from "./live-view.ts";
+import { QueryCapacity } from "./query-capacity.ts";
+import type { QueryContext, RunPorts } from "./query-context.ts";
+import { hashOfSpec, type QuerySpec, sizeOfSpec } from "./query-spec.ts";
+import { addLiveFunctions } from "./sql-functions.ts";
 
 export interface LiveQueriesOptions extends RunPorts {
   /** A read-only connection for this object alone. */

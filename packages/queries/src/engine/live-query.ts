@@ -10,14 +10,14 @@
  * Even after a whole run, clients are sent only the differences from the previous result.
  */
 import { AppError, asAppError } from "@patina/base";
-import { ChangedKeys, type TableKeys } from "./changed-keys.js";
-import { ChangeTracker } from "./increments/change-tracker.js";
-import type { StoredQuery } from "./journal.js";
-import { LiveRows } from "./live-rows.js";
-import { QueryBudget } from "./query-budget.js";
-import type { QueryContext } from "./query-context.js";
-import { hashOfSpec, type QuerySpec } from "./query-spec.js";
-import { bytesOf, COLLECT_NO_MATCHES, type Planned, type Run, type RunRequest, schemaChanged } from "./whole-runs.js";
+import { ChangedKeys, type TableKeys } from "./changed-keys.ts";
+import { ChangeTracker } from "./increments/change-tracker.ts";
+import type { StoredQuery } from "./journal.ts";
+import { LiveRows } from "./live-rows.ts";
+import { QueryBudget } from "./query-budget.ts";
+import type { QueryContext } from "./query-context.ts";
+import { hashOfSpec, type QuerySpec } from "./query-spec.ts";
+import { bytesOf, COLLECT_NO_MATCHES, type Planned, type Run, type RunRequest, schemaChanged } from "./whole-runs.ts";
 
 /** A client that is waiting to join the query. */
 interface Waiter {

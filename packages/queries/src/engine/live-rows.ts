@@ -6,9 +6,9 @@
  *
  *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
  */
-import { pairRemovedWithAdded } from "./keyless-rows.js";
-import { ranksAfter } from "./ranks.js";
-import { bytesOf, type KeyedCells } from "./whole-runs.js";
+import { pairRemovedWithAdded } from "./keyless-rows.ts";
+import { ranksAfter } from "./ranks.ts";
+import { bytesOf, type KeyedCells } from "./whole-runs.ts";
 
 export interface LiveRow {
   /** A small number that stays the same while the row is in the result. */

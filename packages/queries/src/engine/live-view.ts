@@ -4,9 +4,9 @@
  * from the journal, which stores each query's recent changes.
  */
 import { AppError, must } from "@patina/base";
-import type { Journal } from "./journal.js";
-import type { LiveQuery } from "./live-query.js";
-import type { LiveRow } from "./live-rows.js";
+import type { Journal } from "./journal.ts";
+import type { LiveQuery } from "./live-query.ts";
+import type { LiveRow } from "./live-rows.ts";
 
 /** The state of a query between two changes. It is valid only during the callback that receives it. */
 export interface LiveView {

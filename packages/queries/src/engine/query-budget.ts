@@ -7,8 +7,8 @@
  * 900 belong to one other caller, it may have its fair size of 500, and that caller then loses queries to make room.
  */
 import type { AppError } from "@patina/base";
-import { type LiveQueriesLimits, tooLarge } from "./limits.js";
-import { type QuerySpec, sizeOfSpec } from "./query-spec.js";
+import { type LiveQueriesLimits, tooLarge } from "./limits.ts";
+import { type QuerySpec, sizeOfSpec } from "./query-spec.ts";
 
 export interface Usage {
   rows: number;

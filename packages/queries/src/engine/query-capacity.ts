@@ -7,10 +7,10 @@
  *   too many bytes while dormant   the queries that have been dormant longest are closed
  */
 import { AppError, type FairShares } from "@patina/base";
-import { fairSize, queryToEvict, type Sized } from "./fair-sizes.js";
-import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.js";
-import type { LiveQuery } from "./live-query.js";
-import type { Unit, Usage } from "./query-budget.js";
+import { fairSize, queryToEvict, type Sized } from "./fair-sizes.ts";
+import { evictionError, type LiveQueriesLimits, unknownQuery } from "./limits.ts";
+import type { LiveQuery } from "./live-query.ts";
+import type { Unit, Usage } from "./query-budget.ts";
 
 /** `isCrowded` is true once the queries use more than this fraction of a total limit. */
 const CROWDED_SHARE = 0.5;

@@ -3,10 +3,10 @@
  * context, and passes it to each `LiveQuery`. A _whole run_ executes a query's full SQL in a child process.
  */
 import type { AppError } from "@patina/base";
-import type { TrackerContext } from "./increments/change-tracker.js";
-import type { Journal } from "./journal.js";
-import type { Unit, Usage } from "./query-budget.js";
-import type { Run, RunRequest } from "./whole-runs.js";
+import type { TrackerContext } from "./increments/change-tracker.ts";
+import type { Journal } from "./journal.ts";
+import type { Unit, Usage } from "./query-budget.ts";
+import type { Run, RunRequest } from "./whole-runs.ts";
 
 /** What the engine needs from the thread in which it runs. */
 export interface RunPorts {

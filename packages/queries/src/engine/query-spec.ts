@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { sizeOfValue, type SqlValue } from "@patina/base";
 import { isWholeReal, mapParameters } from "@patina/database/threads";
-import { isPositional, type LiveParams } from "./live-parameters.js";
+import { isPositional, type LiveParams } from "./live-parameters.ts";
 
 export interface QuerySpec {
   readonly sql: string;

@@ -1,7 +1,7 @@
 /** Ranks keep rows in order, and change for few of them. */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { ranksAfter } from "./ranks.js";
+import { ranksAfter } from "./ranks.ts";
 
 test("ranks ascend, also where the present ones leave no room", async () => {
   const present = fc.array(fc.option(fc.integer({ min: -20, max: 20 }), { nil: undefined }));

@@ -9,13 +9,13 @@
 import { AppError, type SqlValue } from "@patina/base";
 import { DeclaredSchema, sqlError } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
-import { tooLarge } from "./limits.js";
-import type { KeyedPlan } from "./plan/keyed-plan.js";
-import { groupOf, mayHaveInvalidUtf8, matchText } from "./plan/match.js";
-import { type Plan, planOf } from "./plan/plan.js";
-import type { QuerySpec } from "./query-spec.js";
-import { addLiveFunctions } from "./sql-functions.js";
-import { cellsText, keyText, typedCellsText } from "./value-text.js";
+import { tooLarge } from "./limits.ts";
+import type { KeyedPlan } from "./plan/keyed-plan.ts";
+import { groupOf, mayHaveInvalidUtf8, matchText } from "./plan/match.ts";
+import { type Plan, planOf } from "./plan/plan.ts";
+import type { QuerySpec } from "./query-spec.ts";
+import { addLiveFunctions } from "./sql-functions.ts";
+import { cellsText, keyText, typedCellsText } from "./value-text.ts";
 
 /** The `matchesMax` of a query that will not be updated incrementally. */
 export const COLLECT_NO_MATCHES = 0;

@@ -8,11 +8,11 @@
  */
 import type { ChangedRow } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
-import { ChangedKeys } from "../engine/changed-keys.js";
-import type { LiveQueriesConfig } from "./config.js";
-import type { MarkWaiters } from "./marks.js";
-import type { LiveReply, LiveRequest } from "./protocol.js";
-import type { LiveThread } from "./thread.js";
+import { ChangedKeys } from "../engine/changed-keys.ts";
+import type { LiveQueriesConfig } from "./config.ts";
+import type { MarkWaiters } from "./marks.ts";
+import type { LiveReply, LiveRequest } from "./protocol.ts";
+import type { LiveThread } from "./thread.ts";
 
 export class ChangeDispatcher {
   readonly #config: LiveQueriesConfig;

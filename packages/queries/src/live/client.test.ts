@@ -1,6 +1,6 @@
 /** What may wait for a client that is not reading. */
 import { expect, test } from "vitest";
-import { LiveClient } from "./client.js";
+import { LiveClient } from "./client.ts";
 
 async function afterRuns(runs: readonly (number | undefined)[]): Promise<unknown> {
   const bounds = { clientLinesMax: 2, clientBytesMax: 100, keepAliveMs: 60_000 };

@@ -9,8 +9,8 @@
  * This is a class instead of a generator function, because a generator that is awaiting a promise ignores `return()`
  * until the promise settles, and most clients disconnect during such a wait.
  */
-import { LineQueue, type QueueLimits } from "./line-queue.js";
-import type { LiveFailure } from "./protocol.js";
+import { LineQueue, type QueueLimits } from "./line-queue.ts";
+import type { LiveFailure } from "./protocol.ts";
 
 export interface ClientBounds extends QueueLimits {
   readonly keepAliveMs: number;

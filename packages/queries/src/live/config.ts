@@ -3,7 +3,7 @@
  * with those for its thread, its child processes and its clients. A _run_ executes a query in full in a child process,
  * which is needed for its first result, and whenever it cannot be updated incrementally.
  */
-import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.js";
+import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.ts";
 
 export interface LiveQueriesConfig extends LiveQueriesLimits {
   /** The deadline of one run. A query that exceeds it fails, without affecting other queries. */

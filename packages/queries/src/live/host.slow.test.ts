@@ -6,8 +6,8 @@ import { pathToFileURL } from "node:url";
 import { AppError, assert, type ChangedRow, type SqlValue } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
-import type { LiveQueriesHost, LiveStream } from "./host.js";
+import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
+import type { LiveQueriesHost, LiveStream } from "./host.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;

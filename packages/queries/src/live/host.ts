@@ -11,12 +11,12 @@
 import { AppError, type ChangedRow, FairShares } from "@patina/base";
 import { assertShortSql } from "@patina/database/threads";
 import { monotonicMs } from "@patina/system";
-import { evictionError } from "../engine/limits.js";
-import { type LiveParams } from "../engine/live-parameters.js";
-import { ChangeDispatcher } from "./change-dispatcher.js";
-import { LiveClient, type RowsChunk } from "./client.js";
-import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
-import { MarkWaiters } from "./marks.js";
+import { evictionError } from "../engine/limits.ts";
+import { type LiveParams } from "../engine/live-parameters.ts";
+import { ChangeDispatcher } from "./change-dispatcher.ts";
+import { LiveClient, type RowsChunk } from "./client.ts";
+import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
+import { MarkWaiters } from "./marks.ts";
 import {
   errorOf,
   type LiveJoin,
@@ -24,8 +24,8 @@ import {
   type LiveQueryCost,
   type LiveReply,
   type LiveStreamOptions,
-} from "./protocol.js";
-import { LiveThread } from "./thread.js";
+} from "./protocol.ts";
+import { LiveThread } from "./thread.ts";
 
 /** One client's subscription. */
 export interface LiveStream {

@@ -8,8 +8,8 @@ import { must, Rng } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { ReplicatedDatabase } from "@patina/database";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
-import type { LiveQueriesHost, LiveStream } from "./host.js";
+import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
+import type { LiveQueriesHost, LiveStream } from "./host.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;

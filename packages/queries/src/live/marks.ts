@@ -7,7 +7,7 @@
  * This class remembers which clients are owed a mark. Its callers send the marks after a query has run in full, or once
  * all changed rows have been reread. Before that, the rows may come from different commits.
  */
-import type { LiveClient } from "./client.js";
+import type { LiveClient } from "./client.ts";
 
 const MARK = '{"mark":true}\n';
 

@@ -9,9 +9,9 @@
  * or runs again in full, and the differences come back in a `changed` event.
  */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import type { QuerySpec } from "../engine/query-spec.js";
-import type { TableKeys } from "../engine/changed-keys.js";
-import type { LiveQueriesConfig } from "./config.js";
+import type { QuerySpec } from "../engine/query-spec.ts";
+import type { TableKeys } from "../engine/changed-keys.ts";
+import type { LiveQueriesConfig } from "./config.ts";
 
 export interface LiveThreadData {
   readonly path: string;

@@ -3,8 +3,8 @@
  * can reconnect and resume, that takes two steps. After `awakeMs`, the query becomes _dormant_: it is no longer
  * updated, and its rows stay only on disk. After `idleMs`, it is closed. A new client cancels both timers.
  */
-import type { LiveQueries } from "../engine/live-queries.js";
-import type { LiveQueriesConfig } from "./config.js";
+import type { LiveQueries } from "../engine/live-queries.ts";
+import type { LiveQueriesConfig } from "./config.ts";
 
 interface QueryUse {
   clients: number;

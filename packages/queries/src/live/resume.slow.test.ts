@@ -10,8 +10,8 @@ import { needsLinux } from "@patina/base/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { defaultLiveQueriesConfig } from "./config.js";
-import type { LiveQueriesHost } from "./host.js";
+import { defaultLiveQueriesConfig } from "./config.ts";
+import type { LiveQueriesHost } from "./host.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { must, type RowWrite, type Write } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { LiveQueriesHost } from "./host.js";
+import type { LiveQueriesHost } from "./host.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
-import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
-import type { LiveQueriesHost, LiveStream } from "./host.js";
+import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
+import type { LiveQueriesHost, LiveStream } from "./host.ts";
 
 /** The built file, since it starts a thread from a built file. */
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;

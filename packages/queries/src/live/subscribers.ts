@@ -10,13 +10,13 @@
 import { asAppError, messageOf, must } from "@patina/base";
 import { assertNoSecretTables } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
-import { unknownQuery } from "../engine/limits.js";
-import type { LiveQueries } from "../engine/live-queries.js";
-import { type LiveRow, liveRowLine } from "../engine/live-rows.js";
-import type { LiveView } from "../engine/live-view.js";
-import type { LiveQueriesConfig } from "./config.js";
-import type { LiveJoin, LiveReply } from "./protocol.js";
-import { NO_CALLER, QueryRetention } from "./query-retention.js";
+import { unknownQuery } from "../engine/limits.ts";
+import type { LiveQueries } from "../engine/live-queries.ts";
+import { type LiveRow, liveRowLine } from "../engine/live-rows.ts";
+import type { LiveView } from "../engine/live-view.ts";
+import type { LiveQueriesConfig } from "./config.ts";
+import type { LiveJoin, LiveReply } from "./protocol.ts";
+import { NO_CALLER, QueryRetention } from "./query-retention.ts";
 
 /** Rows that a client has not fetched yet, as of the time it joined. */
 interface Cursor {

@@ -12,7 +12,7 @@ import {
   type LiveReply,
   type LiveRequest,
   type LiveThreadData,
-} from "./protocol.js";
+} from "./protocol.ts";
 
 export interface LiveThreadListener {
   readonly onEvent: (event: LiveEvent) => void;

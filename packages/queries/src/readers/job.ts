@@ -7,10 +7,10 @@
  * Otherwise a caller whose timeout is shorter than a process's start would never get a result.
  */
 import type { AppError } from "@patina/base";
-import { watchMemory } from "./memory.js";
-import type { ReaderProcesses } from "./reader-processes.js";
-import type { Reader } from "./reader.js";
-import { cancelled, ranTooLong, tooLarge, waitedTooLong, type WorkKind } from "./work-errors.js";
+import { watchMemory } from "./memory.ts";
+import type { ReaderProcesses } from "./reader-processes.ts";
+import type { Reader } from "./reader.ts";
+import { cancelled, ranTooLong, tooLarge, waitedTooLong, type WorkKind } from "./work-errors.ts";
 
 interface JobOptions {
   readonly work: WorkKind;

@@ -6,7 +6,7 @@ import type { AppError } from "@patina/base";
 import { needsLinux } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import type * as Built from "./pool.js";
+import type * as Built from "./pool.ts";
 
 const built = new URL("../../dist/readers/pool.js", import.meta.url).href;
 const { ReaderPool, defaultReaderPoolConfig } = (await import(built)) as typeof Built;

@@ -7,12 +7,12 @@
 import { type AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
 import type { PlannedSchema, TrialResult, SchemaChange } from "@patina/database";
 import { monotonicMs } from "@patina/system";
-import { Job } from "./job.js";
-import { type ProcessLimits, ReaderProcesses } from "./reader-processes.js";
-import type { Reader } from "./reader.js";
-import { streamBatches } from "./row-batches.js";
-import { type TurnLimits, Turns } from "./turns.js";
-import { cancelled, PLAN, QUERY, ranTooLong, stopping, type WorkKind, WRITE } from "./work-errors.js";
+import { Job } from "./job.ts";
+import { type ProcessLimits, ReaderProcesses } from "./reader-processes.ts";
+import type { Reader } from "./reader.ts";
+import { streamBatches } from "./row-batches.ts";
+import { type TurnLimits, Turns } from "./turns.ts";
+import { cancelled, PLAN, QUERY, ranTooLong, stopping, type WorkKind, WRITE } from "./work-errors.ts";
 
 export interface ReaderPoolConfig extends TurnLimits, ProcessLimits {
   /** The default deadline, which includes the wait for a process. */

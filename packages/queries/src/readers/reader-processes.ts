@@ -3,9 +3,9 @@
  * when work finds no idle one, and is stopped after `idleMs` without work. The pool limits how many are in use.
  */
 import type { AppError } from "@patina/base";
-import { memoryBytes } from "./memory.js";
-import { Reader } from "./reader.js";
-import { stopping, type WorkKind, WRITE } from "./work-errors.js";
+import { memoryBytes } from "./memory.ts";
+import { Reader } from "./reader.ts";
+import { stopping, type WorkKind, WRITE } from "./work-errors.ts";
 
 export interface ProcessLimits {
   readonly rowsMax: number;

@@ -5,7 +5,7 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError, asAppError } from "@patina/base";
-import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
+import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.ts";
 
 /** Callers must wait for `started`, and then send only one request at a time. */
 export class Reader {

@@ -5,7 +5,7 @@
  */
 import { AppError, valueToJson } from "@patina/base";
 import { addJsonContains, assertReadStatement, bindable, DeclaredSchema } from "@patina/database/threads";
-import { serveQueries } from "./serve-queries.js";
+import { serveQueries } from "./serve-queries.ts";
 
 let declared: DeclaredSchema | undefined;
 

@@ -2,8 +2,8 @@
  * Streams the rows of a query from its child process (a _reader_), fetching one batch of lines whenever the consumer
  * asks for more. However the stream ends, the query's job is finished, which frees the process for other work.
  */
-import type { Job } from "./job.js";
-import type { Reader } from "./reader.js";
+import type { Job } from "./job.ts";
+import type { Reader } from "./reader.ts";
 
 /**
  * A generator that was never started runs no `finally` block. Its `next` and `return` are therefore wrapped, so that

@@ -9,8 +9,8 @@ import type { TrialRunner } from "@patina/database";
 import { assertNoSecretTables, sqlError } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
-import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
-import { openMapped } from "./mapped-database.js";
+import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.ts";
+import { openMapped } from "./mapped-database.ts";
 
 /**
  * Defines which SQL a listener accepts and how it formats rows, since Patina's API and the compatible APIs differ in

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type * as Built from "./pool.js";
+import type * as Built from "./pool.ts";
 
 const built = (file: string): string => new URL(`../../dist/readers/${file}`, import.meta.url).href;
 const { ReaderPool, defaultReaderPoolConfig } = (await import(built("pool.js"))) as typeof Built;

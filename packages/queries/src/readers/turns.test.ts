@@ -1,6 +1,6 @@
 /** The order in which callers get processes. */
 import { expect, test } from "vitest";
-import { Turns } from "./turns.js";
+import { Turns } from "./turns.ts";
 
 /** The first letter of a name is its caller. */
 function asking(turns: Turns, names: readonly string[]): { begun: string[]; end: (name: string) => void } {

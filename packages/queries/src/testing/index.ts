@@ -1,4 +1,4 @@
 /** For tests of live queries in other packages. */
-export { Follower, resultOf } from "./follower.js";
-export { RandomQueries } from "./random-queries.js";
-export { RandomTables } from "./random-tables.js";
+export { Follower, resultOf } from "./follower.ts";
+export { RandomQueries } from "./random-queries.ts";
+export { RandomTables } from "./random-tables.ts";

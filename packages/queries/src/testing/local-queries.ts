@@ -3,14 +3,14 @@ import { setImmediate } from "node:timers/promises";
 import type { AppError, ChangedRow, Statement, WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { ReplicatedDatabase } from "@patina/database";
-import { Journal } from "../engine/journal.js";
-import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.js";
-import type { LiveParams } from "../engine/live-parameters.js";
-import { LiveQueries } from "../engine/live-queries.js";
-import { liveRowLine } from "../engine/live-rows.js";
-import type { QuerySpec } from "../engine/query-spec.js";
-import { WholeRuns } from "../engine/whole-runs.js";
-import { Follower } from "./follower.js";
+import { Journal } from "../engine/journal.ts";
+import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.ts";
+import type { LiveParams } from "../engine/live-parameters.ts";
+import { LiveQueries } from "../engine/live-queries.ts";
+import { liveRowLine } from "../engine/live-rows.ts";
+import type { QuerySpec } from "../engine/query-spec.ts";
+import { WholeRuns } from "../engine/whole-runs.ts";
+import { Follower } from "./follower.ts";
 
 export type Following = Follower & { readonly id: string };
 

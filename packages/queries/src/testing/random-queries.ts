@@ -1,6 +1,6 @@
 /** Random SELECTs of every shape over a random schema. */
 import type { Rng, SqlValue } from "@patina/base";
-import type { RandomTables } from "./random-tables.js";
+import type { RandomTables } from "./random-tables.ts";
 
 export interface RandomQuery {
   readonly sql: string;

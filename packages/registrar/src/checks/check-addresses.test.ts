@@ -12,8 +12,8 @@ import { needsLinux } from "@patina/base/testing";
 import { readService } from "@patina/consul-protocol";
 import { Issuer } from "@patina/security/testing";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { isProbed, probe } from "./probe.js";
-import { addressLookupFor } from "./check-addresses.js";
+import { isProbed, probe } from "./probe.ts";
+import { addressLookupFor } from "./check-addresses.ts";
 
 /** Nothing listens at the address of its name. */
 const WORKER = { host: "worker.invalid", resolved: ["127.0.0.2"], inner: ["127.0.0.1"] };

@@ -8,8 +8,8 @@
  *
  * Because a check can pass at the host's own address, it does not notice that a NAT fails to forward the port.
  */
-import type { WorkerLocation } from "../worker-address.js";
-import type { AddressLookup } from "./connection.js";
+import type { WorkerLocation } from "../worker-address.ts";
+import type { AddressLookup } from "./connection.ts";
 
 /**
  * Returns a function that lists the IP addresses to try for a host. For any host other than the worker, the list is

@@ -9,7 +9,7 @@ import { connect as connectSecurely, type ConnectionOptions } from "node:tls";
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
 import { hostCaContext } from "@patina/system";
-import { tlsNameOptions } from "../tls-name.js";
+import { tlsNameOptions } from "../tls-name.ts";
 
 /** If an address has not connected within this time, the next one is tried in parallel. */
 const NEXT_ADDRESS_AFTER_MS = 100;

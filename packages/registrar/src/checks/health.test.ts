@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readSeparateCheck, readService } from "@patina/consul-protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Registrations } from "../consul/registrations.js";
-import { HealthChecks } from "./health.js";
-import { TtlReports } from "./ttl-reports.js";
+import { Registrations } from "../consul/registrations.ts";
+import { HealthChecks } from "./health.ts";
+import { TtlReports } from "./ttl-reports.ts";
 
 const MINUTE_MS = 60_000;
 const Check = { TTL: "10m", Status: "passing", DeregisterCriticalServiceAfter: "5s" };

@@ -14,13 +14,13 @@ import {
   describeServiceOrWorker,
   type SourceName,
   WHOLE_WORKER,
-} from "../listing.js";
-import type { WorkerLocation } from "../worker-address.js";
-import { type CheckHistory, initialState } from "./initial-state.js";
-import { type InitialState, RunningCheck } from "./running-check.js";
-import type { Result } from "./tally.js";
-import type { TtlReports } from "./ttl-reports.js";
-import { checkKey, isKeyOfSource, type WantedCheck, wantedChecks } from "./wanted-checks.js";
+} from "../listing.ts";
+import type { WorkerLocation } from "../worker-address.ts";
+import { type CheckHistory, initialState } from "./initial-state.ts";
+import { type InitialState, RunningCheck } from "./running-check.ts";
+import type { Result } from "./tally.ts";
+import type { TtlReports } from "./ttl-reports.ts";
+import { checkKey, isKeyOfSource, type WantedCheck, wantedChecks } from "./wanted-checks.ts";
 
 /** At startup, the registrar waits up to this long for each check's first result before it writes any rows. */
 const FIRST_RESULTS_WITHIN_MS = 4000;

@@ -7,8 +7,8 @@ import { type ClientRequest, type IncomingMessage, request as plainRequest } fro
 import { Agent, type RequestOptions, request as secureRequest } from "node:https";
 import type { Socket } from "node:net";
 import { forFirstRequest } from "@patina/system";
-import { tlsNameOptions } from "../tls-name.js";
-import { type Attempt, dial, trustOf } from "./connection.js";
+import { tlsNameOptions } from "../tls-name.ts";
+import { type Attempt, dial, trustOf } from "./connection.ts";
 
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 /** If a response has longer headers, only this much of them is examined. */

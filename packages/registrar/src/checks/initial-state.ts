@@ -4,7 +4,7 @@
  * inherits its status, and after a restart, a single success makes a check pass.
  */
 import type { Check } from "@patina/consul-protocol";
-import type { InitialState, RunningCheck } from "./running-check.js";
+import type { InitialState, RunningCheck } from "./running-check.ts";
 
 /**
  * The most quick retries that a check gets at startup. The first result then sets the status, so without retries, one

@@ -4,8 +4,8 @@
  */
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { parseAddress } from "@patina/endpoints";
-import { type Attempt, connectTo } from "./connection.js";
-import type { Result } from "./tally.js";
+import { type Attempt, connectTo } from "./connection.ts";
+import type { Result } from "./tally.ts";
 
 const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 /** Each gRPC message starts with a one-byte compression flag and a four-byte length. */

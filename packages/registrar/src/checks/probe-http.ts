@@ -4,9 +4,9 @@
  * Patina too.
  */
 import type { IncomingMessage } from "node:http";
-import { type Attempt, within } from "./connection.js";
-import { type CheckRequest, sendRequest } from "./http-request.js";
-import type { Result } from "./tally.js";
+import { type Attempt, within } from "./connection.ts";
+import { type CheckRequest, sendRequest } from "./http-request.ts";
+import type { Result } from "./tally.ts";
 
 /** A check fails if its redirects need more requests than this. */
 const REQUESTS_MAX = 10;

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { must } from "@patina/base";
 import { type Dialect, readService } from "@patina/consul-protocol";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { isProbed, probe } from "./probe.js";
+import { isProbed, probe } from "./probe.ts";
 
 const server = createServer((request, response) => {
   const [, code = "", ...next] = (request.url ?? "").split(/[/?]/);

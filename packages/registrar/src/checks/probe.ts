@@ -7,11 +7,11 @@ import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
 import { isLoopback } from "@patina/system";
-import { type Attempt, connectTo, type AddressLookup, within } from "./connection.js";
-import { LongTimer } from "./long-timer.js";
-import { probeGrpc } from "./probe-grpc.js";
-import { probeHttp } from "./probe-http.js";
-import type { Result } from "./tally.js";
+import { type Attempt, connectTo, type AddressLookup, within } from "./connection.ts";
+import { LongTimer } from "./long-timer.ts";
+import { probeGrpc } from "./probe-grpc.ts";
+import { probeHttp } from "./probe-http.ts";
+import type { Result } from "./tally.ts";
 
 /** How long Docker's proxy may take to close a connection that the container has refused. */
 const PROXY_CLOSES_WITHIN_MS = 500;

@@ -11,13 +11,13 @@
  */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
-import type { DiscoveredService } from "../listing.js";
-import type { WorkerLocation } from "../worker-address.js";
-import { LongTimer } from "./long-timer.js";
-import { untilProbeMayStart } from "./probe-pace.js";
-import { isProbed, probe, type ProbedCheck } from "./probe.js";
-import { addResult, firstTally, type Result, type Tally } from "./tally.js";
-import { addressLookupFor } from "./check-addresses.js";
+import type { DiscoveredService } from "../listing.ts";
+import type { WorkerLocation } from "../worker-address.ts";
+import { LongTimer } from "./long-timer.ts";
+import { untilProbeMayStart } from "./probe-pace.ts";
+import { isProbed, probe, type ProbedCheck } from "./probe.ts";
+import { addResult, firstTally, type Result, type Tally } from "./tally.ts";
+import { addressLookupFor } from "./check-addresses.ts";
 
 /** The pause between quick tries, of which there are at most `STARTING_TRIES`, and after an ignored failure. */
 const STARTING_EVERY_MS = 250;

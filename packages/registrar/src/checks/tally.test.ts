@@ -1,6 +1,6 @@
 /** How many results in a row change a status. */
 import { expect, test } from "vitest";
-import { addResult, firstTally } from "./tally.js";
+import { addResult, firstTally } from "./tally.ts";
 
 const STATUS = { p: "passing", w: "warning", c: "critical" } as const;
 

@@ -5,10 +5,10 @@
  */
 import { messageOf } from "@patina/base";
 import { bootId, systemNow } from "@patina/system";
-import { StateFile, type StateLocation } from "../state-file.js";
-import { EXPIRED } from "./running-check.js";
-import type { Result } from "./tally.js";
-import type { Say } from "../say.js";
+import { StateFile, type StateLocation } from "../state-file.ts";
+import { EXPIRED } from "./running-check.ts";
+import type { Result } from "./tally.ts";
+import type { Say } from "../say.ts";
 
 /** An update that only extends its deadline is saved after this delay, together with others. */
 const SAVE_AFTER_MS = 1000;

@@ -3,8 +3,8 @@
  * source, such as Docker. Each check gets a key, by which it is recognised in the next listing and after a restart.
  */
 import type { Check } from "@patina/consul-protocol";
-import type { Listing, SourceName } from "../listing.js";
-import type { CheckTarget } from "./running-check.js";
+import type { Listing, SourceName } from "../listing.ts";
+import type { CheckTarget } from "./running-check.ts";
 
 export interface WantedCheck extends CheckTarget {
   readonly serviceId: string;

@@ -10,9 +10,9 @@ import { API } from "@patina/contract";
 import { formatAddress, isReservedTag, parseAddress } from "@patina/endpoints";
 import { mapLimited } from "@patina/operator";
 import { z } from "zod";
-import type { Datacenter } from "./datacenter.js";
-import type { Instance } from "./differences.js";
-import { type Entry, entryShape } from "./unsupported.js";
+import type { Datacenter } from "./datacenter.ts";
+import type { Instance } from "./differences.ts";
+import { type Entry, entryShape } from "./unsupported.ts";
 
 /** A Consul agent accepts 200 connections from one address, and other clients on this host need some of them. */
 const READS_AT_ONCE_MAX = 8;

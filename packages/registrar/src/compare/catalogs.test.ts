@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { ConsulApi } from "../follow/consul-api.js";
-import { compareCatalogs } from "./catalogs.js";
+import { ConsulApi } from "../follow/consul-api.ts";
+import { compareCatalogs } from "./catalogs.ts";
 
 const MAIN = { Address: "192.0.2.1", Port: 80 };
 const SPACE = { Namespace: "default", Partition: "default", PeerName: "" };

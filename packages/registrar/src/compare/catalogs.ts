@@ -7,11 +7,11 @@ import { AppError } from "@patina/base";
 import { parseRegistrarReport } from "@patina/endpoints";
 import { persistentFindings } from "@patina/operator";
 import { z } from "zod";
-import { ANY_NAME, type ConsulApi, TOKEN_HINT } from "../follow/consul-api.js";
-import { Datacenter } from "./datacenter.js";
-import { type Difference, isNamedBy } from "./differences.js";
-import { compareOnce, type PatinaSide, type Round } from "./round.js";
-import { blindSpotDifferences } from "./unsupported.js";
+import { ANY_NAME, type ConsulApi, TOKEN_HINT } from "../follow/consul-api.ts";
+import { Datacenter } from "./datacenter.ts";
+import { type Difference, isNamedBy } from "./differences.ts";
+import { compareOnce, type PatinaSide, type Round } from "./round.ts";
+import { blindSpotDifferences } from "./unsupported.ts";
 
 /** On each host, a registrar copies Consul's services to Patina. This selects the running registrars' own reports. */
 const REGISTRAR_REPORTS_SQL =

@@ -4,15 +4,15 @@
  * comparison of incomplete lists proves nothing.
  */
 import { z } from "zod";
-import { ANY_NAME, type ConsulApi, type Reply } from "../follow/consul-api.js";
-import type { Difference } from "./differences.js";
+import { ANY_NAME, type ConsulApi, type Reply } from "../follow/consul-api.ts";
+import type { Difference } from "./differences.ts";
 import {
   hiddenListDifference,
   type Listable,
   nonDefaultScopeDifferences,
   preparedQueries,
   queryShape,
-} from "./unsupported.js";
+} from "./unsupported.ts";
 
 const spacesShape = z.array(z.object({ Name: z.string() }));
 const permissionsShape = z.array(z.object({ Allow: z.boolean() }));

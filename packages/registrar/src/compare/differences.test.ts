@@ -1,6 +1,6 @@
 /** Which instances count as the same, and the reason for each difference. */
 import { expect, test } from "vitest";
-import { differencesOf, type Instance, type Worker } from "./differences.js";
+import { differencesOf, type Instance, type Worker } from "./differences.ts";
 
 const WEB: Instance = {
   service: "web",

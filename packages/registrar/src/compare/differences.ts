@@ -9,7 +9,7 @@
  * local Consul agent into rows. For example, if it has stopped, a new instance is `passing` in Consul, but `absent` in
  * Patina.
  */
-import { pairInstances } from "./pairing.js";
+import { pairInstances } from "./pairing.ts";
 
 export interface Instance {
   /** The service's name in lower case, because Consul ignores case in names. */

@@ -9,10 +9,10 @@ import { isIpv4, isIpv6 } from "@patina/endpoints";
 import { mapLimited } from "@patina/operator";
 import { addressesOfName } from "@patina/system";
 import { z } from "zod";
-import { shouldMirror } from "../follow/agent-state.js";
-import { readEntries, hostOf, instanceOf, type Read, patinaReader } from "./catalog-entries.js";
-import { type Difference, differencesOf } from "./differences.js";
-import { type Entry, nodeShape, unsupportedFieldDifferences } from "./unsupported.js";
+import { shouldMirror } from "../follow/agent-state.ts";
+import { readEntries, hostOf, instanceOf, type Read, patinaReader } from "./catalog-entries.ts";
+import { type Difference, differencesOf } from "./differences.ts";
+import { type Entry, nodeShape, unsupportedFieldDifferences } from "./unsupported.ts";
 
 export interface PatinaSide {
   /** A client for an agent of the region, or undefined if no region corresponds to the datacenter. */

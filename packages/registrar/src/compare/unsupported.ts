@@ -4,10 +4,10 @@
  * compared because Consul's ACLs hide it.
  */
 import { z } from "zod";
-import { listedCheck, listedService } from "../follow/agent-state.js";
-import { BLIND_SPOT } from "../follow/blind-spots.js";
-import { unsupportedFieldsIn } from "../follow/unsupported-fields.js";
-import type { Difference } from "./differences.js";
+import { listedCheck, listedService } from "../follow/agent-state.ts";
+import { BLIND_SPOT } from "../follow/blind-spots.ts";
+import { unsupportedFieldsIn } from "../follow/unsupported-fields.ts";
+import type { Difference } from "./differences.ts";
 
 export const nodeShape = z.looseObject({
   Node: z.string(),

@@ -7,13 +7,13 @@ import { originOrHostProblem, type Port, isSafeName, serveApi } from "@patina/ap
 import { AppError, messageOf } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { isLoopback, listenError, parseAddress } from "@patina/system";
-import type { HealthChecks } from "../checks/health.js";
-import type { Listing, Source } from "../listing.js";
-import type { StateLocation } from "../state-file.js";
-import type { CatalogRelay } from "./catalog-relay.js";
-import { registrationRoutes } from "./registration-routes.js";
-import { Registrations } from "./registrations.js";
-import type { Say } from "../say.js";
+import type { HealthChecks } from "../checks/health.ts";
+import type { Listing, Source } from "../listing.ts";
+import type { StateLocation } from "../state-file.ts";
+import type { CatalogRelay } from "./catalog-relay.ts";
+import { registrationRoutes } from "./registration-routes.ts";
+import { Registrations } from "./registrations.ts";
+import type { Say } from "../say.ts";
 
 export interface ConsulAgentOptions {
   readonly address: string;

@@ -3,8 +3,8 @@
  * `/v1/agent/` routes. As in Consul, maintenance mode appears as an extra critical check. Containers are not included.
  */
 import { checkOf } from "@patina/consul-protocol";
-import type { HealthChecks } from "../checks/health.js";
-import { type DiscoveredService, WHOLE_WORKER } from "../listing.js";
+import type { HealthChecks } from "../checks/health.ts";
+import { type DiscoveredService, WHOLE_WORKER } from "../listing.ts";
 
 export type ListedCheck = ReturnType<typeof checkOf>;
 

@@ -6,9 +6,9 @@
 import { hash32 } from "@patina/base";
 import { ConsulError, json, consulServiceFields, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { HealthChecks } from "../checks/health.js";
-import { type DiscoveredService, WHOLE_WORKER } from "../listing.js";
-import { type ListedCheck, localChecks, localServices } from "./local-checks.js";
+import type { HealthChecks } from "../checks/health.ts";
+import { type DiscoveredService, WHOLE_WORKER } from "../listing.ts";
+import { type ListedCheck, localChecks, localServices } from "./local-checks.ts";
 
 const WORST_FIRST = ["maintenance", "critical", "warning", "passing"] as const;
 type Status = (typeof WORST_FIRST)[number];

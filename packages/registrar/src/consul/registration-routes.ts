@@ -19,11 +19,11 @@ import {
 } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
-import type { HealthChecks } from "../checks/health.js";
-import { WHOLE_WORKER } from "../listing.js";
-import { localServices } from "./local-checks.js";
-import { addLocalReads } from "./local-reads.js";
-import type { Registrations } from "./registrations.js";
+import type { HealthChecks } from "../checks/health.ts";
+import { WHOLE_WORKER } from "../listing.ts";
+import { localServices } from "./local-checks.ts";
+import { addLocalReads } from "./local-reads.ts";
+import type { Registrations } from "./registrations.ts";
 
 export interface Parts {
   readonly registrations: Registrations;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { readService } from "@patina/consul-protocol";
-import { Registrations } from "./registrations.js";
+import { Registrations } from "./registrations.ts";
 
 test("a deregistration whose second write fails has no effect, and can be retried", () => {
   const place = { dir: mkdtempSync(join(tmpdir(), "patina-registrations-")), worker: "w" };

@@ -5,8 +5,8 @@
  */
 import { AppError } from "@patina/base";
 import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
-import { type Listing, describeServiceOrWorker } from "../listing.js";
-import { StateFile, type StateLocation } from "../state-file.js";
+import { type Listing, describeServiceOrWorker } from "../listing.ts";
+import { StateFile, type StateLocation } from "../state-file.ts";
 
 /** Registrations beyond these limits get status 429. */
 const SERVICES_MAX = 1000;

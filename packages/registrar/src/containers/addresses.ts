@@ -4,9 +4,9 @@
  * `--internal` it is the container's own IP address.
  */
 import { isLoopback } from "@patina/system";
-import { isUnlabelled } from "./compose-names.js";
-import type { Container, ContainerSettings } from "./container.js";
-import { labelsOf, portsWith } from "./labels.js";
+import { isUnlabelled } from "./compose-names.ts";
+import type { Container, ContainerSettings } from "./container.ts";
+import { labelsOf, portsWith } from "./labels.ts";
 
 export interface ContainerAddress {
   /** The IP address, or empty for the worker's own address. */

@@ -5,9 +5,9 @@
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { type MachineRow, metaOf } from "@patina/endpoints";
-import type { DiscoveredService } from "../listing.js";
-import type { ContainerSettings } from "./container.js";
-import type { Labels } from "./labels.js";
+import type { DiscoveredService } from "../listing.ts";
+import type { ContainerSettings } from "./container.ts";
+import type { Labels } from "./labels.ts";
 
 const COMPOSE_SERVICE = "com.docker.compose.service";
 const COMPOSE_PROJECT = "com.docker.compose.project";

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { SimulatedEngine } from "../testing/simulated-engine.js";
-import { WatchedEngine } from "../testing/watched-engine.js";
-import { REMOVED_MAX } from "./container-model.js";
+import { SimulatedEngine } from "../testing/simulated-engine.ts";
+import { WatchedEngine } from "../testing/watched-engine.ts";
+import { REMOVED_MAX } from "./container-model.ts";
 
 const HOUR = 3600;
 const CRASHED = "FAILING the container exited with status 1";

@@ -11,7 +11,7 @@ import {
   type ContainerSettings,
   type JudgedContainer,
   msOf,
-} from "./container.js";
+} from "./container.ts";
 import {
   afterChecks,
   afterEvent,
@@ -26,9 +26,9 @@ import {
   restartLoopOf,
   STEADY_AFTER_MS,
   withAddresses,
-} from "./lives.js";
-import { isDraining } from "./runs.js";
-import { appsWithPort } from "./services.js";
+} from "./lives.ts";
+import { isDraining } from "./runs.ts";
+import { appsWithPort } from "./services.ts";
 import {
   appsOf,
   isFailure,
@@ -39,7 +39,7 @@ import {
   REMEMBERED_MS,
   settleSuccessions,
   steadyAtMs,
-} from "./successors.js";
+} from "./successors.ts";
 
 /** The most removed containers that are remembered. Failures are forgotten last. */
 export const REMOVED_MAX = 200;

@@ -2,7 +2,7 @@
  * The types for `patina register --docker`, which registers a host's containers as services. `Container` is a container
  * as Docker's or Podman's API describes it, and `ContainerSettings` holds the command's options.
  */
-import type { Reason } from "../listing.js";
+import type { Reason } from "../listing.ts";
 
 type Ports = Readonly<Record<string, readonly { readonly HostIp: string; readonly HostPort: string }[] | null>> | null;
 

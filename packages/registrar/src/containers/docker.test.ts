@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Container } from "./container.js";
-import { Docker } from "./docker.js";
+import type { Container } from "./container.ts";
+import { Docker } from "./docker.ts";
 
 const SOON = { timeout: 20_000 };
 const PODMAN = { "libpod-api-version": "4" };

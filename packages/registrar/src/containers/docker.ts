@@ -12,16 +12,16 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { mapLimited } from "@patina/operator";
 import { bootId, systemNow } from "@patina/system";
-import type { DiscoveredService, Listing, Source } from "../listing.js";
-import type { StateLocation } from "../state-file.js";
-import { type ReadOtherRows, sharedNameWarnings } from "./compose-names.js";
-import { ContainerModel } from "./container-model.js";
-import { type Container, type ContainerEvent, type ContainerSettings, msOf, shortId, UNIT_LABEL } from "./container.js";
-import { DockerApi } from "./docker-api.js";
-import { EngineEvents, type EventListener } from "./engine-events.js";
-import { SavedLives } from "./saved-lives.js";
-import { servicesOf } from "./services.js";
-import { isHostShuttingDown, unitStoppedAtMs } from "./systemd-stops.js";
+import type { DiscoveredService, Listing, Source } from "../listing.ts";
+import type { StateLocation } from "../state-file.ts";
+import { type ReadOtherRows, sharedNameWarnings } from "./compose-names.ts";
+import { ContainerModel } from "./container-model.ts";
+import { type Container, type ContainerEvent, type ContainerSettings, msOf, shortId, UNIT_LABEL } from "./container.ts";
+import { DockerApi } from "./docker-api.ts";
+import { EngineEvents, type EventListener } from "./engine-events.ts";
+import { SavedLives } from "./saved-lives.ts";
+import { servicesOf } from "./services.ts";
+import { isHostShuttingDown, unitStoppedAtMs } from "./systemd-stops.ts";
 
 const POLL_EVERY_MS = 1000;
 /**

@@ -5,10 +5,10 @@
 import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import type { ContainerEvent } from "./container.js";
-import type { DockerApi } from "./docker-api.js";
-import { signalNumber } from "./runs.js";
-import { REMEMBERED_MS } from "./successors.js";
+import type { ContainerEvent } from "./container.ts";
+import type { DockerApi } from "./docker-api.ts";
+import { signalNumber } from "./runs.ts";
+import { REMEMBERED_MS } from "./successors.ts";
 
 const RECONNECT_AFTER_MS = 1000;
 /** The engine does not mark the end of the earlier events, so they count as complete after this much silence. */

@@ -4,7 +4,7 @@
  * also be environment variables, and can apply to a single port, as in `SERVICE_80_NAME`.
  */
 import { type Address, formatAddress } from "@patina/endpoints";
-import { type Container, UNIT_LABEL } from "./container.js";
+import { type Container, UNIT_LABEL } from "./container.ts";
 
 export type Labels = Readonly<Record<string, string | undefined>>;
 

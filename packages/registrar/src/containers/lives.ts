@@ -2,9 +2,9 @@
  * A `Life` is what the registrar knows about one container, from its creation until an hour after its removal. These
  * functions add an event, an inspection or the result of its checks to a life, and read its present state.
  */
-import type { Reason } from "../listing.js";
-import { type Container, type ContainerEvent, msOf } from "./container.js";
-import { withOwnSettings } from "./labels.js";
+import type { Reason } from "../listing.ts";
+import { type Container, type ContainerEvent, msOf } from "./container.ts";
+import { withOwnSettings } from "./labels.ts";
 import {
   describeExit,
   type Ending,
@@ -17,7 +17,7 @@ import {
   runAfter,
   wasJustUnhealthy,
   withEvent,
-} from "./runs.js";
+} from "./runs.ts";
 
 /** A container that has run for this long has started successfully. Docker's restart policies use the same time. */
 export const STEADY_AFTER_MS = 10_000;

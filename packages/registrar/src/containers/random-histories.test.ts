@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, must, Rng } from "@patina/base";
 import { afterAll, expect, test } from "vitest";
-import { type RunOptions, SimulatedEngine } from "../testing/simulated-engine.js";
-import { WatchedEngine } from "../testing/watched-engine.js";
-import type { ContainerEvent } from "./container.js";
+import { type RunOptions, SimulatedEngine } from "../testing/simulated-engine.ts";
+import { WatchedEngine } from "../testing/watched-engine.ts";
+import type { ContainerEvent } from "./container.ts";
 
 const [SEEDS, STEPS] = [400, 40];
 const NAME = "web";

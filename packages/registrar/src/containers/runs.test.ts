@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { SimulatedEngine } from "../testing/simulated-engine.js";
-import { WatchedEngine } from "../testing/watched-engine.js";
+import { SimulatedEngine } from "../testing/simulated-engine.ts";
+import { WatchedEngine } from "../testing/watched-engine.ts";
 
 const [HOUR, DAY] = [3600, 86_400];
 const CRASHED = "FAILING the container exited with status 1";

@@ -4,8 +4,8 @@
  * it sees of each run, and discards it when the next run begins.
  */
 import { constants } from "node:os";
-import type { Reason } from "../listing.js";
-import { type Container, type ContainerEvent, msOf } from "./container.js";
+import type { Reason } from "../listing.ts";
+import { type Container, type ContainerEvent, msOf } from "./container.ts";
 
 /** A container that still runs after both this time and its `StopTimeout` has ignored the stop signal. */
 const DRAIN_MAX_MS = 120_000;

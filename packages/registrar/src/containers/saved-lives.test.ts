@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { SimulatedEngine } from "../testing/simulated-engine.js";
-import { SETTINGS, WatchedEngine } from "../testing/watched-engine.js";
-import { ContainerModel } from "./container-model.js";
-import type { Container } from "./container.js";
-import { SavedLives } from "./saved-lives.js";
+import { SimulatedEngine } from "../testing/simulated-engine.ts";
+import { SETTINGS, WatchedEngine } from "../testing/watched-engine.ts";
+import { ContainerModel } from "./container-model.ts";
+import type { Container } from "./container.ts";
+import { SavedLives } from "./saved-lives.ts";
 
 const released = JSON.parse(readFileSync(new URL("../testing/467b11b62.json", import.meta.url), "utf8")) as {
   readonly state: string;

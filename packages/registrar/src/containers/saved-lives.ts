@@ -3,10 +3,10 @@
  * registrar of 0.6.0 reads, which therefore keeps its crashes after a downgrade, and the whole life beside them.
  */
 import { messageOf } from "@patina/base";
-import { StateFile, type StateLocation } from "../state-file.js";
-import { type Container, msOf } from "./container.js";
-import { withOwnSettings } from "./labels.js";
-import { endingOfLife, type Life, newLife } from "./lives.js";
+import { StateFile, type StateLocation } from "../state-file.ts";
+import { type Container, msOf } from "./container.ts";
+import { withOwnSettings } from "./labels.ts";
+import { endingOfLife, type Life, newLife } from "./lives.ts";
 
 interface Entry extends Pick<Life, "served" | "steadyRestarts" | "network"> {
   /** The `StartedAt` of a run whose end is no failure. */

@@ -7,10 +7,10 @@
  *
  * `SERVICE_<port>_IGNORE` leaves a port out. Labels that have no effect are reported as problems.
  */
-import { usablePorts } from "./addresses.js";
-import { composeName } from "./compose-names.js";
-import { type ContainerSettings, type JudgedContainer, shortId } from "./container.js";
-import { type Labels, portsWith, unknownLabels, valueFor } from "./labels.js";
+import { usablePorts } from "./addresses.ts";
+import { composeName } from "./compose-names.ts";
+import { type ContainerSettings, type JudgedContainer, shortId } from "./container.ts";
+import { type Labels, portsWith, unknownLabels, valueFor } from "./labels.ts";
 
 /** These labels apply only to the main service. */
 const MAIN_SERVICE_LABEL = /^patina\.(port|check)$/;

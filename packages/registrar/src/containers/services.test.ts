@@ -1,10 +1,10 @@
 /** Containers get the right name and address, or a message. */
 import { formatAddress } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import { sharedNameWarnings } from "./compose-names.js";
-import type { Container, ContainerSettings } from "./container.js";
-import { isDraining, signalNumber } from "./runs.js";
-import { servicesOf } from "./services.js";
+import { sharedNameWarnings } from "./compose-names.ts";
+import type { Container, ContainerSettings } from "./container.ts";
+import { isDraining, signalNumber } from "./runs.ts";
+import { servicesOf } from "./services.ts";
 
 const USUAL: ContainerSettings = { host: "w.example", isInternal: false, network: undefined, composeNames: undefined };
 const APP = { "patina.app": "web" };

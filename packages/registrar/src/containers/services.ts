@@ -5,7 +5,7 @@
  */
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
-import type { DiscoveredService, Listing } from "../listing.js";
+import type { DiscoveredService, Listing } from "../listing.ts";
 import {
   type Container,
   type ContainerSettings,
@@ -13,11 +13,11 @@ import {
   nameOf,
   shortId,
   UNIT_LABEL,
-} from "./container.js";
-import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.js";
-import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.js";
-import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.js";
-import { type ContainerContext, type NamedService, nameServices } from "./service-names.js";
+} from "./container.ts";
+import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.ts";
+import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.ts";
+import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.ts";
+import { type ContainerContext, type NamedService, nameServices } from "./service-names.ts";
 
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
 

@@ -2,9 +2,9 @@
  * Decides which crashes are failures of an app on this host, and which container ends each of them. The failure of a
  * removed container passes to a successor that crashes too, so that a loop of fresh containers remains one failure.
  */
-import { nameOf, UNIT_LABEL } from "./container.js";
-import { isRemovedAutomatically, type Life, LOOP_LENGTH, startMs, STEADY_AFTER_MS } from "./lives.js";
-import { type Ending, KILLED_STATUS } from "./runs.js";
+import { nameOf, UNIT_LABEL } from "./container.ts";
+import { isRemovedAutomatically, type Life, LOOP_LENGTH, startMs, STEADY_AFTER_MS } from "./lives.ts";
+import { type Ending, KILLED_STATUS } from "./runs.ts";
 
 /** How long a removed container is remembered, and how long ago an app may have served to count as recent. */
 export const REMEMBERED_MS = 3_600_000;

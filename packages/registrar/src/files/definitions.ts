@@ -14,7 +14,7 @@ import {
   type Service,
   UnsupportedCheck,
 } from "@patina/consul-protocol";
-import type { Format } from "./formats.js";
+import type { Format } from "./formats.ts";
 
 export interface Definitions {
   readonly services: readonly Service[];

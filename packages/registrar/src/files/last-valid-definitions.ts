@@ -9,9 +9,9 @@
  * - It has been invalid since the very first scan: `UNKNOWN_CONTENT`. Services that are already registered (as rows in
  *   the database) might have come from it.
  */
-import { StateFile, type StateLocation } from "../state-file.js";
-import type { Definitions } from "./definitions.js";
-import { type FileResult, NOTHING } from "./read-service-file.js";
+import { StateFile, type StateLocation } from "../state-file.ts";
+import type { Definitions } from "./definitions.ts";
+import { type FileResult, NOTHING } from "./read-service-file.ts";
 
 export const UNKNOWN_CONTENT = null;
 type FileContent = Definitions | typeof UNKNOWN_CONTENT;

@@ -6,8 +6,8 @@
 import { statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { readTextFile } from "@patina/system";
-import { type Definitions, definitionsIn } from "./definitions.js";
-import { FORMATS, type HclThread, parseText } from "./formats.js";
+import { type Definitions, definitionsIn } from "./definitions.ts";
+import { FORMATS, type HclThread, parseText } from "./formats.ts";
 
 /** A larger file counts as invalid. */
 const FILE_BYTES_MAX = 4 << 20;

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { Listing } from "../listing.js";
-import { ServiceFiles } from "./service-files.js";
+import type { Listing } from "../listing.ts";
+import { ServiceFiles } from "./service-files.ts";
 
 const HCL_PROGRAM = new URL("../../dist/files/hcl.worker.js", import.meta.url);
 let state: string;

@@ -9,12 +9,12 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import type { Listing, Source } from "../listing.js";
-import type { StateLocation } from "../state-file.js";
-import { mergeDefinitions } from "./definitions.js";
-import { hclThread } from "./formats.js";
-import { LastValidDefinitions, UNKNOWN_CONTENT } from "./last-valid-definitions.js";
-import { type FileResult, NOTHING, readServiceFile } from "./read-service-file.js";
+import type { Listing, Source } from "../listing.ts";
+import type { StateLocation } from "../state-file.ts";
+import { mergeDefinitions } from "./definitions.ts";
+import { hclThread } from "./formats.ts";
+import { LastValidDefinitions, UNKNOWN_CONTENT } from "./last-valid-definitions.ts";
+import { type FileResult, NOTHING, readServiceFile } from "./read-service-file.ts";
 
 /**
  * The directory is polled, because a file system watch would not notice that the directory or a symbolic link was

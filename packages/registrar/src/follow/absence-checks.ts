@@ -4,8 +4,8 @@
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import { listedService } from "./agent-state.js";
-import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES, healthPathForName, TOKEN_HINT } from "./consul-api.js";
+import { listedService } from "./agent-state.ts";
+import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES, healthPathForName, TOKEN_HINT } from "./consul-api.ts";
 
 /**
  * How often a service may turn out to exist although the list lacks it. A crash loop can cause that by chance, but

@@ -3,10 +3,10 @@
  * responses reveal about the token and the agent's host, so that the registrar can warn if it may be missing services.
  */
 import { z } from "zod";
-import { listedCheck, listedService } from "./agent-state.js";
-import type { ConsulAccess } from "./blind-spots.js";
-import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES } from "./consul-api.js";
-import type { ConsulSnapshot } from "./reloading.js";
+import { listedCheck, listedService } from "./agent-state.ts";
+import type { ConsulAccess } from "./blind-spots.ts";
+import { type ConsulApi, isUsableInUrlPath, HEALTH_STATUSES } from "./consul-api.ts";
+import type { ConsulSnapshot } from "./reloading.ts";
 
 const servicesShape = z.record(z.string(), listedService);
 const checksShape = z.record(z.string(), listedCheck);

@@ -8,8 +8,8 @@ import {
   listedCheck,
   listedService,
   listingOf,
-} from "./agent-state.js";
-import { ConsulApi } from "./consul-api.js";
+} from "./agent-state.ts";
+import { ConsulApi } from "./consul-api.ts";
 
 const look = (services: readonly object[], ...checks: readonly object[]): Entries =>
   entriesOf(

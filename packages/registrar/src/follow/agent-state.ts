@@ -7,8 +7,8 @@ import { isDeepStrictEqual } from "node:util";
 import { messageOf, quoted } from "@patina/base";
 import { defaultPort, readService } from "@patina/consul-protocol";
 import { z } from "zod";
-import type { DiscoveredService, Listing } from "../listing.js";
-import { unsupportedFieldsIn } from "./unsupported-fields.js";
+import type { DiscoveredService, Listing } from "../listing.ts";
+import { unsupportedFieldsIn } from "./unsupported-fields.ts";
 
 /** A service as Consul lists it. Unknown fields are kept, so that they can be reported as ignored. */
 export const listedService = z.looseObject({

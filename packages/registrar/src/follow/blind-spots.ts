@@ -3,8 +3,8 @@
  * allowed to read all services, or it may be mirroring the Consul agent of another host. Consul responds with status
  * 200 in both cases, so the registrar looks for other signs, and reports a problem.
  */
-import type { WorkerLocation } from "../worker-address.js";
-import type { Reply } from "./consul-api.js";
+import type { WorkerLocation } from "../worker-address.ts";
+import type { Reply } from "./consul-api.ts";
 
 /** `patina consul compare` recognises these problems by their prefix, so it must stay the same between releases. */
 export const BLIND_SPOT = "Consul may have services on this host that Patina lacks: ";

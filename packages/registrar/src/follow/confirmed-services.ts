@@ -11,17 +11,17 @@
  * repeats `update` until every row is accounted for. Calls of these methods must not overlap.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { AbsenceChecks } from "./absence-checks.js";
-import type { AgentPoller } from "./agent-poller.js";
+import { AbsenceChecks } from "./absence-checks.ts";
+import type { AgentPoller } from "./agent-poller.ts";
 import {
   updateWherePollsAgree,
   type Entries,
   entriesOf,
   equalsIgnoringOutputText,
   shouldMirror,
-} from "./agent-state.js";
-import type { ConsulApi } from "./consul-api.js";
-import { SteadyView } from "./reloading.js";
+} from "./agent-state.ts";
+import type { ConsulApi } from "./consul-api.ts";
+import { SteadyView } from "./reloading.ts";
 
 /** The interval between polls while a change is waiting to be confirmed. */
 export const CONFIRM_AFTER_MS = 150;

@@ -11,7 +11,7 @@ import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { ConsulApi, isUsableInUrlPath } from "./consul-api.js";
+import { ConsulApi, isUsableInUrlPath } from "./consul-api.ts";
 
 function newDir(): string {
   const dir = mkdtempSync(join(tmpdir(), "consul-api-"));

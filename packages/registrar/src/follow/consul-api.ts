@@ -10,7 +10,7 @@ import { assertJsonWithinLimits } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { interfaceAddresses, isLoopback } from "@patina/system";
 import { z } from "zod";
-import { ConsulSettings, type Environment } from "./consul-settings.js";
+import { ConsulSettings, type Environment } from "./consul-settings.ts";
 
 /** After this time, Consul counts as down. */
 const ANSWER_WITHIN_MS = 5000;

@@ -8,7 +8,7 @@ import { Agent } from "node:https";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { hostCaCertificates, readTextFile } from "@patina/system";
-import { tlsNameOptions } from "../tls-name.js";
+import { tlsNameOptions } from "../tls-name.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { blindSpotsOf } from "./blind-spots.js";
-import { ConsulApi } from "./consul-api.js";
-import { FollowedConsul } from "./followed-consul.js";
+import { blindSpotsOf } from "./blind-spots.ts";
+import { ConsulApi } from "./consul-api.ts";
+import { FollowedConsul } from "./followed-consul.ts";
 
 const WORKER = { name: "w1", place: { resolved: ["192.0.2.1"] } };
 

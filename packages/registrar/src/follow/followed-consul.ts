@@ -6,12 +6,12 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
-import type { Listing, Source } from "../listing.js";
-import { AgentPoller } from "./agent-poller.js";
-import { type Entries, listingOf } from "./agent-state.js";
-import { blindSpotsOf, type FollowingWorker } from "./blind-spots.js";
-import { CONFIRM_AFTER_MS, ConfirmedServices, type Names } from "./confirmed-services.js";
-import { ANY_NAME, type ConsulApi } from "./consul-api.js";
+import type { Listing, Source } from "../listing.ts";
+import { AgentPoller } from "./agent-poller.ts";
+import { type Entries, listingOf } from "./agent-state.ts";
+import { blindSpotsOf, type FollowingWorker } from "./blind-spots.ts";
+import { CONFIRM_AFTER_MS, ConfirmedServices, type Names } from "./confirmed-services.ts";
+import { ANY_NAME, type ConsulApi } from "./consul-api.ts";
 
 /** Consul's agent is polled, because its lists do not support blocking queries. */
 const POLL_EVERY_MS = 500;

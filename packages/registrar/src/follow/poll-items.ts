@@ -3,8 +3,8 @@
  * checks, which must not be mistaken for their deregistration. This file represents a poll as a set of "items", one for
  * each service and each check, and recognises a reload from two consecutive polls.
  */
-import type { ListedCheck, ListedService } from "./agent-state.js";
-import { type Items, LOST_AT_ONCE } from "./possible-reload.js";
+import type { ListedCheck, ListedService } from "./agent-state.ts";
+import { type Items, LOST_AT_ONCE } from "./possible-reload.ts";
 
 export const serviceItem = (id: string): string => `service ${id}`;
 export const checkItem = (id: string): string => `check ${id}`;

@@ -8,8 +8,8 @@
  *
  * Each wait is a `PossibleReload`, which is over after three consecutive polls without a sign of a reload.
  */
-import { serviceItem } from "./poll-items.js";
-import { type Items, type PollDifference, PossibleReload } from "./possible-reload.js";
+import { serviceItem } from "./poll-items.ts";
+import { type Items, type PollDifference, PossibleReload } from "./possible-reload.ts";
 
 export class ReloadWaits {
   readonly #waitByMissingItem = new Map<string, PossibleReload>();

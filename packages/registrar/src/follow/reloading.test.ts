@@ -1,7 +1,7 @@
 /** When a loss of services or checks counts. A real reload is in `ops/e2e`. */
 import { expect, test } from "vitest";
-import { entriesOf, listedCheck, listedService } from "./agent-state.js";
-import { type ConsulSnapshot, SteadyView } from "./reloading.js";
+import { entriesOf, listedCheck, listedService } from "./agent-state.ts";
+import { type ConsulSnapshot, SteadyView } from "./reloading.ts";
 
 const named = (prefix: string, length: number): string[] => Array.from({ length }, (_, at) => `${prefix}-${at}`);
 

@@ -6,10 +6,10 @@
  * An item that a poll lacks is "missing", and keeps its last state during a wait (grace period) of several polls. If
  * the item has not returned by the end of the wait, it is "lost".
  */
-import type { ListedCheck, ListedService } from "./agent-state.js";
-import { checkItem, itemsOf, provesReload, serviceItem } from "./poll-items.js";
-import type { Items } from "./possible-reload.js";
-import { ReloadWaits } from "./reload-waits.js";
+import type { ListedCheck, ListedService } from "./agent-state.ts";
+import { checkItem, itemsOf, provesReload, serviceItem } from "./poll-items.ts";
+import type { Items } from "./possible-reload.ts";
+import { ReloadWaits } from "./reload-waits.ts";
 
 export interface ConsulSnapshot {
   /** All services, including Connect's proxies and gateways. */

@@ -11,9 +11,9 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { shellWord } from "@patina/health";
-import { Registrations } from "../consul/registrations.js";
-import { OwnRows } from "../own-rows.js";
-import { forgetState, StateFile, type StateLocation } from "../state-file.js";
+import { Registrations } from "../consul/registrations.ts";
+import { OwnRows } from "../own-rows.ts";
+import { forgetState, StateFile, type StateLocation } from "../state-file.ts";
 
 /**
  * Records this run's mode, and deletes the other mode's saved state. `follows` is true for `--from-consul`, and false

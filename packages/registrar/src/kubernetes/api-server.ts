@@ -12,8 +12,8 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { linesOf } from "@patina/api";
 import { z } from "zod";
-import { type ClusterIdentity, originOf } from "./origin.js";
-import { APP_LABEL } from "./slices.js";
+import { type ClusterIdentity, originOf } from "./origin.ts";
+import { APP_LABEL } from "./slices.ts";
 
 const ITEMS_PER_PAGE = 100;
 /**

@@ -9,12 +9,12 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { monotonicMs } from "@patina/system";
-import type { Listing, Source } from "../listing.js";
-import type { ApiServerOptions } from "./api-server.js";
-import { type Failure, ResourceCache } from "./resource-cache.js";
-import { type ClusterIdentity, ORIGIN_KEY } from "./origin.js";
-import { APP_LABEL, listingOf, type Service, serviceSchema, type Slice, sliceSchema, WEIGHT_KEY } from "./slices.js";
-import type { Say } from "../say.js";
+import type { Listing, Source } from "../listing.ts";
+import type { ApiServerOptions } from "./api-server.ts";
+import { type Failure, ResourceCache } from "./resource-cache.ts";
+import { type ClusterIdentity, ORIGIN_KEY } from "./origin.ts";
+import { APP_LABEL, listingOf, type Service, serviceSchema, type Slice, sliceSchema, WEIGHT_KEY } from "./slices.ts";
+import type { Say } from "../say.ts";
 
 /**
  * How long the last known pods are trusted while the API server is unreachable, which is enough for it to restart.

@@ -6,8 +6,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { type ApiServerOptions, Forbidden, type Item, type Kind, listAll, watchAll } from "./api-server.js";
-import type { ClusterIdentity } from "./origin.js";
+import { type ApiServerOptions, Forbidden, type Item, type Kind, listAll, watchAll } from "./api-server.ts";
+import type { ClusterIdentity } from "./origin.ts";
 
 /**
  * The objects are also listed periodically, because after a restore of etcd, a watch can stop delivering events without

@@ -1,6 +1,6 @@
 /** Which machines the slices of a Service stand for. */
 import { expect, test } from "vitest";
-import { listingOf, type Slice, sliceSchema } from "./slices.js";
+import { listingOf, type Slice, sliceSchema } from "./slices.ts";
 
 function slice(endpoints: unknown, ports: unknown = [{ port: 80 }], labels: object = {}): Slice {
   const all = { "patina/app": "web", "kubernetes.io/service-name": "front", ...labels };

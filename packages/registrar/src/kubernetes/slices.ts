@@ -6,7 +6,7 @@
 import { appNameProblem } from "@patina/base";
 import { readWeight, weightTags } from "@patina/consul-protocol";
 import { z } from "zod";
-import type { DiscoveredService, Listing } from "../listing.js";
+import type { DiscoveredService, Listing } from "../listing.ts";
 
 /** Operators put these labels on a Service, and Kubernetes copies them to its slices. */
 export const APP_LABEL = "patina/app";

@@ -3,7 +3,7 @@
  * follow those of Docker 20.10 and Podman 5.8, which the table of a container's life runs for real.
  */
 import { must } from "@patina/base";
-import { type Container, type ContainerEvent, UNIT_LABEL } from "../containers/container.js";
+import { type Container, type ContainerEvent, UNIT_LABEL } from "../containers/container.ts";
 
 export interface RunOptions {
   readonly app?: string;

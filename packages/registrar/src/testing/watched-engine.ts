@@ -1,10 +1,10 @@
 /** Shows a simulated engine to the registrar's model, as the source for `--docker` does with a real one. */
 import { assert } from "@patina/base";
-import { ContainerModel } from "../containers/container-model.js";
-import { SavedLives } from "../containers/saved-lives.js";
-import { servicesOf } from "../containers/services.js";
-import type { DiscoveredService } from "../listing.js";
-import type { RunOptions, SimulatedEngine } from "./simulated-engine.js";
+import { ContainerModel } from "../containers/container-model.ts";
+import { SavedLives } from "../containers/saved-lives.ts";
+import { servicesOf } from "../containers/services.ts";
+import type { DiscoveredService } from "../listing.ts";
+import type { RunOptions, SimulatedEngine } from "./simulated-engine.ts";
 
 export const SETTINGS = { host: "w", isInternal: false, network: undefined, composeNames: undefined };
 

@@ -1,10 +1,10 @@
 /** What an agent says about its copy, with real membership and the times of production. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { defaultAgentConfig } from "../config.js";
-import { idOf } from "../testing/model-store.js";
-import { Net } from "../testing/net.js";
-import { FRESH, type Freshness, type LateMember, verdictOf } from "./verdict.js";
+import { defaultAgentConfig } from "../config.ts";
+import { idOf } from "../testing/model-store.ts";
+import { Net } from "../testing/net.ts";
+import { FRESH, type Freshness, type LateMember, verdictOf } from "./verdict.ts";
 
 let net: Net;
 const address = (n: number): string => `10.0.0.${n}:1`;

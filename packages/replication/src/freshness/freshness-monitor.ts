@@ -12,13 +12,13 @@
  */
 import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
 import { encodeFrame, type Frame, type FreshnessMark, MARKS_MAX } from "@patina/gossip";
-import type { Effect } from "../protocol.js";
-import { latestVersion } from "../replica/held.js";
-import { LagReports, REPORT_LIFETIME_ROUNDS, ReportedLateMembers } from "./lag-reports.js";
-import { Lapses } from "./lapses.js";
-import { MeasuredMembers, type MeasuringAgent } from "./measured-members.js";
-import { FRESH, type Freshness, isSignificantChange, type LateMember, verdictOf } from "./verdict.js";
-import { type Circumstances, couldHaveFetchedElsewhere, isLate, LATE_AFTER_ROUNDS } from "./watermark.js";
+import type { Effect } from "../protocol.ts";
+import { latestVersion } from "../replica/held.ts";
+import { LagReports, REPORT_LIFETIME_ROUNDS, ReportedLateMembers } from "./lag-reports.ts";
+import { Lapses } from "./lapses.ts";
+import { MeasuredMembers, type MeasuringAgent } from "./measured-members.ts";
+import { FRESH, type Freshness, isSignificantChange, type LateMember, verdictOf } from "./verdict.ts";
+import { type Circumstances, couldHaveFetchedElsewhere, isLate, LATE_AFTER_ROUNDS } from "./watermark.ts";
 
 type MarkFrame = Extract<Frame, { kind: "mark" }>;
 

@@ -3,7 +3,7 @@
  * to which it is connected, and relies on these reports for the rest.
  */
 import type { NodeId } from "@patina/base";
-import type { LateMember } from "./verdict.js";
+import type { LateMember } from "./verdict.ts";
 
 /** How long a peer's report about a third member stays valid. Every peer is asked again within that time. */
 export const REPORT_LIFETIME_ROUNDS = 20;

@@ -1,9 +1,9 @@
 /** Lapses reach members that keep no stream to their host. */
 import { must } from "@patina/base";
 import { expect, test } from "vitest";
-import { defaultAgentConfig } from "../config.js";
-import { idOf } from "../testing/model-store.js";
-import { Net } from "../testing/net.js";
+import { defaultAgentConfig } from "../config.ts";
+import { idOf } from "../testing/model-store.ts";
+import { Net } from "../testing/net.ts";
 
 test("in a large cluster every member hears of a lapse, and forgets it after its end", () => {
   const net = new Net();

@@ -7,13 +7,13 @@
  */
 import { type Hlc, isUpFor, type NodeId } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { AgentConfig } from "../config.js";
-import { isUp, type PeerSelection } from "../peer-selection.js";
-import type { DatabasePort } from "../ports.js";
-import type { Delivery } from "../streams/delivery.js";
-import type { PeerStreams } from "../streams/peer-streams.js";
-import type { Freshness, LateMember } from "./verdict.js";
-import { LATE_AFTER_ROUNDS, Watermark } from "./watermark.js";
+import type { AgentConfig } from "../config.ts";
+import { isUp, type PeerSelection } from "../peer-selection.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { Delivery } from "../streams/delivery.ts";
+import type { PeerStreams } from "../streams/peer-streams.ts";
+import type { Freshness, LateMember } from "./verdict.ts";
+import { LATE_AFTER_ROUNDS, Watermark } from "./watermark.ts";
 
 /** The agent that takes the measurements: its node id and its components. */
 export interface MeasuringAgent {

@@ -1,10 +1,10 @@
 /** What a clean stop means for the other replica in a cluster of two. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { defaultAgentConfig } from "../config.js";
-import { idOf, ModelDatabase } from "../testing/model-store.js";
-import { type Host, Net } from "../testing/net.js";
-import { FRESH } from "./verdict.js";
+import { defaultAgentConfig } from "../config.ts";
+import { idOf, ModelDatabase } from "../testing/model-store.ts";
+import { type Host, Net } from "../testing/net.ts";
+import { FRESH } from "./verdict.ts";
 
 let net: Net;
 let survivor: Host;

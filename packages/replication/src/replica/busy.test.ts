@@ -1,9 +1,9 @@
 /** What members save when they are busy, quiet, or know many origins. */
 import { must, Ranges } from "@patina/base";
 import { expect, test, vi } from "vitest";
-import { defaultAgentConfig } from "../config.js";
-import { ModelDatabase, originOf } from "../testing/model-store.js";
-import { type Host, Net } from "../testing/net.js";
+import { defaultAgentConfig } from "../config.ts";
+import { ModelDatabase, originOf } from "../testing/model-store.ts";
+import { type Host, Net } from "../testing/net.ts";
 
 function region(size: number, formerHosts = 0): { net: Net; hosts: Host[]; count: (kind: string) => number } {
   const net = new Net();

@@ -1,8 +1,8 @@
 /** When a starting member has caught up in a cluster that writes all the time. */
 import { NO_HOLDING, withVersions, type Holdings, Ranges } from "@patina/base";
 import { expect, test } from "vitest";
-import { CatchUp } from "./catch-up.js";
-import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
+import { CatchUp } from "./catch-up.ts";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.ts";
 
 const [OLD, NEW] = [idOf(2), idOf(3)];
 const upTo = (head: number): Holdings => new Map([[originOf(9), withVersions(NO_HOLDING, Ranges.of(1, head))]]);

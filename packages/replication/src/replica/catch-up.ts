@@ -8,8 +8,8 @@
  */
 import type { Holdings, NodeId } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
-import { JOINED, type JoinState } from "../joining.js";
-import type { DatabasePort } from "../ports.js";
+import { JOINED, type JoinState } from "../joining.ts";
+import type { DatabasePort } from "../ports.ts";
 
 export class CatchUp {
   readonly #database: DatabasePort;

@@ -1,9 +1,9 @@
 /** Wrong clocks: changes stamped ahead wait, timestamps already accepted count, and an alarm is raised. */
 import { hlcFromMs } from "@patina/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { expectEqual } from "../testing/expect-equal.js";
-import { originOf } from "../testing/model-store.js";
-import { Net, WALL_MS } from "../testing/net.js";
+import { expectEqual } from "../testing/expect-equal.ts";
+import { originOf } from "../testing/model-store.ts";
+import { Net, WALL_MS } from "../testing/net.ts";
 
 let net: Net;
 beforeEach(() => {

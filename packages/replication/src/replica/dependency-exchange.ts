@@ -9,9 +9,9 @@
  */
 import { type Heads, type NodeId, type OriginId, originNode, VERSION_MAX } from "@patina/base";
 import type { Inbox } from "@patina/gossip";
-import type { DatabasePort } from "../ports.js";
-import { missingDependencies } from "./held.js";
-import type { ReplicaEffect } from "./replica-effect.js";
+import type { DatabasePort } from "../ports.ts";
+import { missingDependencies } from "./held.ts";
+import type { ReplicaEffect } from "./replica-effect.ts";
 
 export class DependencyExchange {
   readonly #database: DatabasePort;

@@ -5,8 +5,8 @@
  * timer, and raises an alarm if a clock is far ahead.
  */
 import { type Change, type Hlc, hlcFromMs, hlcToMs, type Now, type OriginId } from "@patina/base";
-import type { AgentConfig } from "../config.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 /** Early changes are checked at least this often, because the wall clock may be set meanwhile. */
 const DUE_CHECK_MS = 5000;

@@ -2,9 +2,9 @@
 import type { RowWrite } from "@patina/base";
 import type { MemberState } from "@patina/membership";
 import { expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import { idOf, ModelDatabase } from "../testing/model-store.js";
-import { Eviction } from "./eviction.js";
+import { testAgentConfig as config } from "../config.ts";
+import { idOf, ModelDatabase } from "../testing/model-store.ts";
+import { Eviction } from "./eviction.ts";
 
 const LONG_MS = config.evictAfterMs + 2000;
 

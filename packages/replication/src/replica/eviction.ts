@@ -12,8 +12,8 @@
  */
 import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, safeWallMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort, Departure } from "../ports.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort, Departure } from "../ports.ts";
 
 /** How many sync intervals a member gets to record a missing node, before the member with the next id may do so. */
 const ROUNDS_PER_TURN = 2;

@@ -1,6 +1,6 @@
 /** Waiting peers cause one further comparison, not one for each answer. */
 import { expect, test } from "vitest";
-import { FullReportLimiter } from "./full-report-limiter.js";
+import { FullReportLimiter } from "./full-report-limiter.ts";
 
 const NOW = { monotonicMs: 0, wallMs: 0 };
 

@@ -13,7 +13,7 @@ import {
   type OriginId,
   withVersions,
 } from "@patina/base";
-import type { DatabasePort } from "../ports.js";
+import type { DatabasePort } from "../ports.ts";
 
 /** The held versions, except those in quarantine. */
 export function appliedHoldings(database: DatabasePort): Holdings {

@@ -17,11 +17,11 @@ import {
   VERSION_MAX,
 } from "@patina/base";
 import { NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
-import type { DatabasePort, MergesPort } from "../ports.js";
-import type { EarlyChanges } from "./early-changes.js";
-import { isApplied } from "./held.js";
-import { hasMissedPurgedDeletions, type PurgeAnnouncement } from "./purge-announcements.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { DatabasePort, MergesPort } from "../ports.ts";
+import type { EarlyChanges } from "./early-changes.ts";
+import { isApplied } from "./held.ts";
+import { hasMissedPurgedDeletions, type PurgeAnnouncement } from "./purge-announcements.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 /** What a piece says about its sender, because the rows alone do not show which versions they bring. */
 export interface SenderState {

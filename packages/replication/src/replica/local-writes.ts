@@ -9,12 +9,12 @@
  * 3. No deferred write is left (`defersWrites` is false). Writes are committed at once.
  */
 import { asAppError, type NodeId, type Now, originNode, type RowWrite, safeWallMsOf } from "@patina/base";
-import type { DatabasePort } from "../ports.js";
-import type { TicketedWrite } from "../protocol.js";
-import type { Eviction, MembersSeen } from "./eviction.js";
-import { catchDatabaseErrors, databaseErrorEffects, event, type ReplicaEffect } from "./replica-effect.js";
-import type { OwnChange, Spread } from "./spread.js";
-import type { StaleDiskCheck } from "./stale-disk-check.js";
+import type { DatabasePort } from "../ports.ts";
+import type { TicketedWrite } from "../protocol.ts";
+import type { Eviction, MembersSeen } from "./eviction.ts";
+import { catchDatabaseErrors, databaseErrorEffects, event, type ReplicaEffect } from "./replica-effect.ts";
+import type { OwnChange, Spread } from "./spread.ts";
+import type { StaleDiskCheck } from "./stale-disk-check.ts";
 
 /** The ticket of a write for which no client is waiting. */
 const NO_TICKET = -1;

@@ -1,9 +1,9 @@
 /** Whose rows a member merges before it stops waiting for a lost writer. */
 import { type Holdings, type Now, Ranges, VERSION_MAX } from "@patina/base";
 import { expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
-import { LostWriterRepair } from "./lost-writer-repair.js";
+import { testAgentConfig as config } from "../config.ts";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.ts";
+import { LostWriterRepair } from "./lost-writer-repair.ts";
 
 const [LOST, LATER] = [originOf(9), 60_000];
 const at = (monotonicMs: number): Now => ({ wallMs: 0, monotonicMs });

@@ -28,11 +28,11 @@ import {
   withVersions,
 } from "@patina/base";
 import { hasVersionsBeyond } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { appliedHoldings, missingDependencies } from "./held.js";
-import type { SenderState } from "./incoming-snapshot.js";
-import type { Merged } from "./merge.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { appliedHoldings, missingDependencies } from "./held.ts";
+import type { SenderState } from "./incoming-snapshot.ts";
+import type { Merged } from "./merge.ts";
 
 /** Release 0.1.0 records a loss as a dependency on this version, which no peer can ever supply. */
 const LEGACY_LOSS_MARKER = VERSION_MAX;

@@ -4,10 +4,10 @@
  */
 import { Ranges } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import { expectEqual } from "../testing/expect-equal.js";
-import { ModelDatabase } from "../testing/model-store.js";
-import { Net } from "../testing/net.js";
+import { testAgentConfig as config } from "../config.ts";
+import { expectEqual } from "../testing/expect-equal.ts";
+import { ModelDatabase } from "../testing/model-store.ts";
+import { Net } from "../testing/net.ts";
 
 const FAR = config.gossip.snapshotFromVersions * 4;
 let net: Net;

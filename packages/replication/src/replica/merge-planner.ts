@@ -9,12 +9,12 @@
  * and writes a different version 8. The database then has rows that its peers lack, and they have rows that it lacks.
  */
 import { type Holdings, type NodeId, type Now, Ranges, versionsBeyond } from "@patina/base";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { LostWriterRepair } from "./lost-writer-repair.js";
-import type { Merge, Merged } from "./merge.js";
-import { Offers } from "./offers.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { LostWriterRepair } from "./lost-writer-repair.ts";
+import type { Merge, Merged } from "./merge.ts";
+import { Offers } from "./offers.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 export class MergePlanner {
   readonly #database: DatabasePort;

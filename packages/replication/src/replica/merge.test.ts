@@ -1,15 +1,15 @@
 /** Which rows a merge removes, keeps and brings back. */
 import { type Change, headsOf, Ranges, type RowWrite } from "@patina/base";
 import { describe, expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import type { MergeReason } from "../protocol.js";
-import { ModelDatabase } from "../testing/model-store.js";
-import { FAR, give, gone, made, row } from "../testing/store-suite.js";
-import { EarlyChanges } from "./early-changes.js";
-import { PurgeAnnouncements } from "./purge-announcements.js";
-import { Merge } from "./merge.js";
-import { TombstoneGc } from "./tombstone-gc.js";
-import { SnapshotSender } from "./snapshot-sender.js";
+import { testAgentConfig as config } from "../config.ts";
+import type { MergeReason } from "../protocol.ts";
+import { ModelDatabase } from "../testing/model-store.ts";
+import { FAR, give, gone, made, row } from "../testing/store-suite.ts";
+import { EarlyChanges } from "./early-changes.ts";
+import { PurgeAnnouncements } from "./purge-announcements.ts";
+import { Merge } from "./merge.ts";
+import { TombstoneGc } from "./tombstone-gc.ts";
+import { SnapshotSender } from "./snapshot-sender.ts";
 
 const NOW = { monotonicMs: 0, wallMs: 1_900_000_000_000 };
 const keysOf = (database: ModelDatabase): string => [...database.rows.keys()].sort().join("");

@@ -14,13 +14,13 @@
  */
 import type { NodeId, Now } from "@patina/base";
 import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import type { MergeReason } from "../protocol.js";
-import type { EarlyChanges } from "./early-changes.js";
-import { IncomingSnapshot } from "./incoming-snapshot.js";
-import type { PurgeAnnouncement } from "./purge-announcements.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { MergeReason } from "../protocol.ts";
+import type { EarlyChanges } from "./early-changes.ts";
+import { IncomingSnapshot } from "./incoming-snapshot.ts";
+import type { PurgeAnnouncement } from "./purge-announcements.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 /** The value of `previous` in a request for the full state, and in a piece that has the full state. */
 export const NO_PREVIOUS_PIECE = 0;

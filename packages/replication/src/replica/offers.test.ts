@@ -1,7 +1,7 @@
 /** Which missing versions are overdue. */
 import { HeldTable, type Now, Ranges } from "@patina/base";
 import { expect, test } from "vitest";
-import { Offers } from "./offers.js";
+import { Offers } from "./offers.ts";
 
 const [BUSY, STUCK] = ["a".repeat(48), "b".repeat(48)];
 const at = (seconds: number): Now => ({ monotonicMs: seconds * 1000, wallMs: seconds * 1000 });

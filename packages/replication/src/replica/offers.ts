@@ -4,7 +4,7 @@
  * peers have kept offering it for a minute.
  */
 import { holds, type Now, type OriginId, type Ranges } from "@patina/base";
-import type { DatabasePort } from "../ports.js";
+import type { DatabasePort } from "../ports.ts";
 
 /**
  * A version is overdue after this long. If no peer offers it for this long, it may be lost, and is no longer tracked.

@@ -10,7 +10,7 @@
  */
 import { gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId, type PurgeRecord } from "@patina/base";
 import type { Frame } from "@patina/gossip";
-import type { DatabasePort } from "../ports.js";
+import type { DatabasePort } from "../ports.ts";
 
 /**
  * `heads` has each origin's latest version with a purged tombstone. The other fields, which `onFrame` describes, are

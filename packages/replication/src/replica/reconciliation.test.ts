@@ -2,10 +2,10 @@
 import { type Change, type Now, Ranges, Rng, VERSION_MAX } from "@patina/base";
 import { decodeFrame, encodeFrame, type Frame } from "@patina/gossip";
 import { expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import type { ReplicaEffect } from "./replica-effect.js";
-import { Replica } from "./replica.js";
-import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
+import { testAgentConfig as config } from "../config.ts";
+import type { ReplicaEffect } from "./replica-effect.ts";
+import { Replica } from "./replica.ts";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.ts";
 
 const PEER = idOf(2);
 const OTHER = originOf(3);

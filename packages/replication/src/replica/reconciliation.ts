@@ -35,18 +35,18 @@ import {
   type Report,
   versionsToRequest,
 } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { JoinState } from "../joining.js";
-import type { DatabasePort } from "../ports.js";
-import { CatchUp } from "./catch-up.js";
-import { DependencyExchange } from "./dependency-exchange.js";
-import type { EarlyChanges } from "./early-changes.js";
-import { FullReportLimiter } from "./full-report-limiter.js";
-import type { MergePlanner } from "./merge-planner.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
-import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.js";
-import type { StaleDiskCheck } from "./stale-disk-check.js";
-import type { TombstoneGc } from "./tombstone-gc.js";
+import type { AgentConfig } from "../config.ts";
+import type { JoinState } from "../joining.ts";
+import type { DatabasePort } from "../ports.ts";
+import { CatchUp } from "./catch-up.ts";
+import { DependencyExchange } from "./dependency-exchange.ts";
+import type { EarlyChanges } from "./early-changes.ts";
+import { FullReportLimiter } from "./full-report-limiter.ts";
+import type { MergePlanner } from "./merge-planner.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
+import { AS_REPLY, INVITING_REPLY, Reports } from "./reports.ts";
+import type { StaleDiskCheck } from "./stale-disk-check.ts";
+import type { TombstoneGc } from "./tombstone-gc.ts";
 
 type SumFrame = Extract<Frame, { kind: "sum" }>;
 

@@ -8,16 +8,16 @@
  */
 import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
 import { BusyDetector, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import type { EarlyChanges } from "./early-changes.js";
-import type { MergePlanner } from "./merge-planner.js";
-import type { Merge, MergeStep, Piece } from "./merge.js";
-import type { PurgeAnnouncement } from "./purge-announcements.js";
-import type { Reconciliation } from "./reconciliation.js";
-import { catchDatabaseErrors, databaseErrorEffects, event, type ReplicaEffect } from "./replica-effect.js";
-import type { Spread } from "./spread.js";
-import type { StaleDiskCheck } from "./stale-disk-check.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { EarlyChanges } from "./early-changes.ts";
+import type { MergePlanner } from "./merge-planner.ts";
+import type { Merge, MergeStep, Piece } from "./merge.ts";
+import type { PurgeAnnouncement } from "./purge-announcements.ts";
+import type { Reconciliation } from "./reconciliation.ts";
+import { catchDatabaseErrors, databaseErrorEffects, event, type ReplicaEffect } from "./replica-effect.ts";
+import type { Spread } from "./spread.ts";
+import type { StaleDiskCheck } from "./stale-disk-check.ts";
 
 interface SharedParts {
   readonly database: DatabasePort;

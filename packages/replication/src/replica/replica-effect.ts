@@ -5,7 +5,7 @@
  */
 import { type AppError, asAppError, type Change, type Heads, type NodeId } from "@patina/base";
 import type { Frame, Interval } from "@patina/gossip";
-import type { AgentEvent, Effect } from "../protocol.js";
+import type { AgentEvent, Effect } from "../protocol.ts";
 
 export type ReplicaEffect =
   | { readonly kind: "frame"; readonly to: NodeId; readonly frame: Frame }

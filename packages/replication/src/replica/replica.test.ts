@@ -1,10 +1,10 @@
 /** One member's copy, frame by frame: in which order changes are applied, and what it answers. */
 import { type Change, hlcFromMs, must, type Now, originNode, Rng } from "@patina/base";
 import { expect, test } from "vitest";
-import { testAgentConfig } from "../config.js";
-import { Replica } from "./replica.js";
-import type { ReplicaEffect } from "./replica-effect.js";
-import { ModelDatabase } from "../testing/model-store.js";
+import { testAgentConfig } from "../config.ts";
+import { Replica } from "./replica.ts";
+import type { ReplicaEffect } from "./replica-effect.ts";
+import { ModelDatabase } from "../testing/model-store.ts";
 
 /** Limits that leave room for the whole backlog. */
 const config = { ...testAgentConfig, gossip: { ...testAgentConfig.gossip, parkedBytesMax: 1 << 20 } };

@@ -12,25 +12,25 @@
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, type UnknownFrame } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import { JOINED, type JoinState } from "../joining.js";
-import type { DatabasePort } from "../ports.js";
-import type { AgentTimer, TicketedWrite } from "../protocol.js";
-import { EarlyChanges } from "./early-changes.js";
-import { Eviction, type MembersSeen } from "./eviction.js";
-import { LocalWrites } from "./local-writes.js";
-import { MergePlanner } from "./merge-planner.js";
-import { Merge } from "./merge.js";
-import type { Overdue } from "./offers.js";
-import { PurgeAnnouncements } from "./purge-announcements.js";
-import { Reconciliation } from "./reconciliation.js";
-import { RemoteChanges } from "./remote-changes.js";
-import { catchDatabaseErrors, databaseErrorEffects, type ReplicaEffect } from "./replica-effect.js";
-import { RequestResponder } from "./request-responder.js";
-import { SnapshotSender } from "./snapshot-sender.js";
-import { Spread } from "./spread.js";
-import { sendHistoryHashes, StaleDiskCheck } from "./stale-disk-check.js";
-import { TombstoneGc } from "./tombstone-gc.js";
+import type { AgentConfig } from "../config.ts";
+import { JOINED, type JoinState } from "../joining.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { AgentTimer, TicketedWrite } from "../protocol.ts";
+import { EarlyChanges } from "./early-changes.ts";
+import { Eviction, type MembersSeen } from "./eviction.ts";
+import { LocalWrites } from "./local-writes.ts";
+import { MergePlanner } from "./merge-planner.ts";
+import { Merge } from "./merge.ts";
+import type { Overdue } from "./offers.ts";
+import { PurgeAnnouncements } from "./purge-announcements.ts";
+import { Reconciliation } from "./reconciliation.ts";
+import { RemoteChanges } from "./remote-changes.ts";
+import { catchDatabaseErrors, databaseErrorEffects, type ReplicaEffect } from "./replica-effect.ts";
+import { RequestResponder } from "./request-responder.ts";
+import { SnapshotSender } from "./snapshot-sender.ts";
+import { Spread } from "./spread.ts";
+import { sendHistoryHashes, StaleDiskCheck } from "./stale-disk-check.ts";
+import { TombstoneGc } from "./tombstone-gc.ts";
 
 type ReplicaTimer = Extract<
   AgentTimer,

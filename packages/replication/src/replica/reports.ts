@@ -8,10 +8,10 @@
  */
 import { type NodeId, type Now, truncateToMaxGaps } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import type { ReplicaEffect } from "./replica-effect.js";
-import type { DurableHoldings, TombstoneGc } from "./tombstone-gc.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { ReplicaEffect } from "./replica-effect.ts";
+import type { DurableHoldings, TombstoneGc } from "./tombstone-gc.ts";
 
 /** Flags a report that the peer may answer with a report of its own. */
 export const INVITING_REPLY = { isReply: false } as const;

@@ -13,10 +13,10 @@ import {
   Ranges,
 } from "@patina/base";
 import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { purgeFrames } from "./purge-announcements.js";
-import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { purgeFrames } from "./purge-announcements.ts";
+import { catchDatabaseErrors, type ReplicaEffect } from "./replica-effect.ts";
 
 /** The step limit for a response that must be sent at once. */
 const SINGLE_STEP = 1;

@@ -7,14 +7,14 @@
  */
 import { type Heads, type NodeId, type Now, truncateToMaxGaps } from "@patina/base";
 import { type Frame, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { appliedHoldings, latestVersion, missingDependencies } from "./held.js";
-import type { SenderState } from "./incoming-snapshot.js";
-import { NO_PREVIOUS_PIECE } from "./merge.js";
-import { purgeFrames } from "./purge-announcements.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
-import type { TombstoneGc } from "./tombstone-gc.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { appliedHoldings, latestVersion, missingDependencies } from "./held.ts";
+import type { SenderState } from "./incoming-snapshot.ts";
+import { NO_PREVIOUS_PIECE } from "./merge.ts";
+import { purgeFrames } from "./purge-announcements.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
+import type { TombstoneGc } from "./tombstone-gc.ts";
 
 type PieceWant = Extract<Frame, { kind: "piece-want" }>;
 

@@ -28,9 +28,9 @@ import {
   RateLimit,
   SeenCache,
 } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 /** A change that this member has committed, with the rows that it affected. */
 export interface OwnChange {

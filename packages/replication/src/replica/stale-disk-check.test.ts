@@ -1,10 +1,10 @@
 /** When a database may issue versions, and when only under a new id. */
 import { type Holdings, must, type NodeId, type Now, Ranges } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import { idOf, ModelDatabase } from "../testing/model-store.js";
-import { StaleDiskCheck } from "./stale-disk-check.js";
-import type { ReplicaEffect } from "./replica-effect.js";
+import { testAgentConfig as config } from "../config.ts";
+import { idOf, ModelDatabase } from "../testing/model-store.ts";
+import { StaleDiskCheck } from "./stale-disk-check.ts";
+import type { ReplicaEffect } from "./replica-effect.ts";
 
 const [B, C] = [idOf(2), idOf(3)] as [NodeId, NodeId];
 const at = (monotonicMs: number): Now => ({ monotonicMs, wallMs: 1_790_000_000_000 });

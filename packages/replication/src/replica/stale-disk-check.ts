@@ -9,11 +9,11 @@
  */
 import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
 import { LINKS_MAX, type OriginLink } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import type { RenewReason, TicketedWrite } from "../protocol.js";
-import { latestVersion } from "./held.js";
-import { event, type ReplicaEffect } from "./replica-effect.js";
+import type { AgentConfig } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import type { RenewReason, TicketedWrite } from "../protocol.ts";
+import { latestVersion } from "./held.ts";
+import { event, type ReplicaEffect } from "./replica-effect.ts";
 
 export class StaleDiskCheck {
   readonly #database: DatabasePort;

@@ -2,10 +2,10 @@
 import { type NodeId, type OriginId, Ranges } from "@patina/base";
 import type { OriginRanges } from "@patina/gossip";
 import { expect, test } from "vitest";
-import { RequestResponder } from "./request-responder.js";
-import { TombstoneGc } from "./tombstone-gc.js";
-import { testAgentConfig } from "../config.js";
-import { idOf, ModelDatabase } from "../testing/model-store.js";
+import { RequestResponder } from "./request-responder.ts";
+import { TombstoneGc } from "./tombstone-gc.ts";
+import { testAgentConfig } from "../config.ts";
+import { idOf, ModelDatabase } from "../testing/model-store.ts";
 
 const NOW = { monotonicMs: 0, wallMs: 1_790_000_000_000 };
 const [B, C] = [2, 3].map(idOf) as [NodeId, NodeId];

@@ -19,9 +19,9 @@ import {
   safeWallMsOf,
 } from "@patina/base";
 import { Stability } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import { JOINED, type JoinState } from "../joining.js";
-import type { DatabasePort } from "../ports.js";
+import type { AgentConfig } from "../config.ts";
+import { JOINED, type JoinState } from "../joining.ts";
+import type { DatabasePort } from "../ports.ts";
 
 /** How long members get to report a version, in disk-sync intervals. They report it only after syncing it to disk. */
 const SYNCS_PER_ROUND_MAX = 4;

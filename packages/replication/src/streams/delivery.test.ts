@@ -2,10 +2,10 @@
 import { type ClusterId, Ranges, Rng } from "@patina/base";
 import { decodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import { expect, test } from "vitest";
-import { testAgentConfig } from "../config.js";
-import type { Effect } from "../protocol.js";
-import { Delivery } from "./delivery.js";
-import { PeerStreams } from "./peer-streams.js";
+import { testAgentConfig } from "../config.ts";
+import type { Effect } from "../protocol.ts";
+import { Delivery } from "./delivery.ts";
+import { PeerStreams } from "./peer-streams.ts";
 
 const config = { ...testAgentConfig, peerWindowBytes: 2 << 10 };
 const cluster: ClusterId = { name: "iad", generation: 1 };

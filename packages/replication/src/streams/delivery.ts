@@ -8,9 +8,9 @@
 import { type Change, changeBytes, type Heads, must, type NodeId, type Rng } from "@patina/base";
 import { encodeFrame, type Frame, type Interval, Topology } from "@patina/gossip";
 import type { Member } from "@patina/membership";
-import type { AgentConfig, Lane } from "../config.js";
-import type { PeerStreams } from "./peer-streams.js";
-import type { Effect } from "../protocol.js";
+import type { AgentConfig, Lane } from "../config.ts";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { Effect } from "../protocol.ts";
 
 /** The frames that make up a response to a request for changes. They share a lane, so that they arrive in order. */
 const RESPONSE_FRAMES = new Set<Frame["kind"]>([

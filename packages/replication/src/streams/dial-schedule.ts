@@ -7,8 +7,8 @@
  * failure in a row: by default 100 ms, 200 ms and so on, up to 5 s.
  */
 import type { NodeId } from "@patina/base";
-import type { AgentConfig } from "../config.js";
-import type { Effect } from "../protocol.js";
+import type { AgentConfig } from "../config.ts";
+import type { Effect } from "../protocol.ts";
 
 /** The count of failures that gives the longest backoff. A stream that either end rejects gets this count at once. */
 const FAILURES_OF_REFUSED = 16;

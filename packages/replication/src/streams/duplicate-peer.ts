@@ -9,8 +9,8 @@
 import type { NodeId } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
 import { isGone, type Member } from "@patina/membership";
-import type { PeerStreams } from "./peer-streams.js";
-import type { Effect, StreamId } from "../protocol.js";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { Effect, StreamId } from "../protocol.ts";
 
 export class DuplicatePeerDetector {
   readonly #streams: PeerStreams;

@@ -7,11 +7,11 @@
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type ProcessStart } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import { isLater } from "./duplicate-peer.js";
-import type { PeerStreams } from "./peer-streams.js";
-import type { AgentEvent, Effect, StreamId } from "../protocol.js";
-import type { SupersededState } from "./superseded-state.js";
+import type { AgentConfig } from "../config.ts";
+import { isLater } from "./duplicate-peer.ts";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { AgentEvent, Effect, StreamId } from "../protocol.ts";
+import type { SupersededState } from "./superseded-state.ts";
 
 /** The winner counts as gone after this many dials without an answer. */
 const UNANSWERED_MAX = 5;

@@ -5,7 +5,7 @@
  */
 import { type ClusterId, type NodeId, sameCluster } from "@patina/base";
 import { describeProtocol, type Frame, haveCommonVersion, PROTOCOL } from "@patina/gossip";
-import type { StreamFault } from "../protocol.js";
+import type { StreamFault } from "../protocol.ts";
 
 /** What is known about the other end of a stream. */
 export interface GreetingState {

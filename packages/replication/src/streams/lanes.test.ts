@@ -1,7 +1,7 @@
 /** What a full lane accepts, and when again. */
 import { expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
-import { Lanes } from "./lanes.js";
+import { testAgentConfig as config } from "../config.ts";
+import { Lanes } from "./lanes.ts";
 
 const frame = (bytes: number): Uint8Array => new Uint8Array(bytes);
 

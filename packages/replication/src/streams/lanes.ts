@@ -15,7 +15,7 @@
  * A message of several frames is accepted or rejected as a whole, and the size limit does not apply to an empty lane.
  * Some messages grow with the number of writers that a cluster has had, and would eventually exceed any fixed limit.
  */
-import type { AgentConfig, Lane } from "../config.js";
+import type { AgentConfig, Lane } from "../config.ts";
 
 const BY_RANK: readonly Lane[] = ["control", "urgent", "own", "relayed", "repair"];
 /** The repair lane gets a turn after the other lanes have sent the equivalent of this many full frames. */

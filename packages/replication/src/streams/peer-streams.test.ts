@@ -2,9 +2,9 @@
 import type { ClusterId, NodeId } from "@patina/base";
 import { decodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import { beforeEach, describe, expect, test } from "vitest";
-import { testAgentConfig } from "../config.js";
-import { PeerStreams } from "./peer-streams.js";
-import type { Effect } from "../protocol.js";
+import { testAgentConfig } from "../config.ts";
+import { PeerStreams } from "./peer-streams.ts";
+import type { Effect } from "../protocol.ts";
 
 /** Small limits that still let a few frames into every lane. */
 const config = {

@@ -12,11 +12,11 @@
  */
 import { type ClusterId, must, type NodeId } from "@patina/base";
 import { encodeFrame, type Frame, PROTOCOL, type ProcessStart } from "@patina/gossip";
-import type { AgentConfig, Lane } from "../config.js";
-import { DialSchedule } from "./dial-schedule.js";
-import { findGreetingFault, type GreetingState, type Refused } from "./greeting-check.js";
-import { Lanes } from "./lanes.js";
-import type { Effect, StreamId } from "../protocol.js";
+import type { AgentConfig, Lane } from "../config.ts";
+import { DialSchedule } from "./dial-schedule.ts";
+import { findGreetingFault, type GreetingState, type Refused } from "./greeting-check.ts";
+import { Lanes } from "./lanes.ts";
+import type { Effect, StreamId } from "../protocol.ts";
 
 interface Stream extends GreetingState {
   readonly id: StreamId;

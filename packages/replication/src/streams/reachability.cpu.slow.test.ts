@@ -1,10 +1,10 @@
 /** Evicts a live member that no other has a stream to, so that tombstones can be forgotten. */
 import type { NodeId } from "@patina/base";
 import { expect, test } from "vitest";
-import { testAgentConfig } from "../config.js";
-import type { MembersPort } from "../ports.js";
-import { idOf, ModelDatabase, originOf } from "../testing/model-store.js";
-import { type Host, Net } from "../testing/net.js";
+import { testAgentConfig } from "../config.ts";
+import type { MembersPort } from "../ports.ts";
+import { idOf, ModelDatabase, originOf } from "../testing/model-store.ts";
+import { type Host, Net } from "../testing/net.ts";
 
 const EVICT_AFTER_MS = 30_000;
 const SOON_MS = 15_000;

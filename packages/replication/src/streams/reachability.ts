@@ -11,8 +11,8 @@
  */
 import type { NodeId } from "@patina/base";
 import { encodeFrame, type Frame } from "@patina/gossip";
-import type { PeerStreams } from "./peer-streams.js";
-import type { Effect } from "../protocol.js";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { Effect } from "../protocol.ts";
 
 type Answer = Extract<Frame, { kind: "reach" }>;
 

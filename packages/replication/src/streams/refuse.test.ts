@@ -16,11 +16,11 @@ import {
 } from "@patina/base";
 import { decodeFrame, encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Agent } from "../agent.js";
-import { testAgentConfig as config } from "../config.js";
-import type { DatabasePort } from "../ports.js";
-import { ModelDatabase } from "../testing/model-store.js";
-import type { AgentEvent, Effect } from "../protocol.js";
+import { Agent } from "../agent.ts";
+import { testAgentConfig as config } from "../config.ts";
+import type { DatabasePort } from "../ports.ts";
+import { ModelDatabase } from "../testing/model-store.ts";
+import type { AgentEvent, Effect } from "../protocol.ts";
 
 const cluster: ClusterId = { name: "iad", generation: 1 };
 const WALL_MS = 1_700_000_000_000;

@@ -2,9 +2,9 @@
 import type { NodeId, Now } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { expect, test } from "vitest";
-import { defaultAgentConfig } from "../config.js";
-import { PeerStreams } from "./peer-streams.js";
-import { RotatingSync } from "./rotating-sync.js";
+import { defaultAgentConfig } from "../config.ts";
+import { PeerStreams } from "./peer-streams.ts";
+import { RotatingSync } from "./rotating-sync.ts";
 
 const HALF_HOUR_S = 1800;
 const idOf = (n: number): NodeId => n.toString(16).padStart(32, "0");

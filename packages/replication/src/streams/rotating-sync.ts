@@ -8,9 +8,9 @@
  */
 import { must, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { AgentConfig } from "../config.js";
-import type { PeerStreams } from "./peer-streams.js";
-import type { Effect } from "../protocol.js";
+import type { AgentConfig } from "../config.ts";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { Effect } from "../protocol.ts";
 
 /**
  * At the normal pace, a member visits all others this many times per `tombstoneTtlMs`. Purging needs two such cycles.

@@ -7,9 +7,9 @@
  */
 import type { Now } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { AgentConfig } from "../config.js";
-import type { PeerStreams } from "./peer-streams.js";
-import type { Effect } from "../protocol.js";
+import type { AgentConfig } from "../config.ts";
+import type { PeerStreams } from "./peer-streams.ts";
+import type { Effect } from "../protocol.ts";
 
 export class SeedDialer {
   /** Seeds, and the addresses of members from the last run. */

@@ -2,12 +2,12 @@
 import { must, Rng } from "@patina/base";
 import { encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import { describe, expect, test } from "vitest";
-import { Agent } from "../agent.js";
-import { testAgentConfig as config } from "../config.js";
-import { SupersededState } from "./superseded-state.js";
-import type { AgentEvent } from "../protocol.js";
-import { cluster, idOf, ModelDatabase } from "../testing/model-store.js";
-import { type Host, Net, WALL_MS } from "../testing/net.js";
+import { Agent } from "../agent.ts";
+import { testAgentConfig as config } from "../config.ts";
+import { SupersededState } from "./superseded-state.ts";
+import type { AgentEvent } from "../protocol.ts";
+import { cluster, idOf, ModelDatabase } from "../testing/model-store.ts";
+import { type Host, Net, WALL_MS } from "../testing/net.ts";
 
 const LONG_MS = 60_000;
 const told = ({ events }: Host, kind: AgentEvent["kind"]): AgentEvent[] => events.filter((it) => it.kind === kind);

@@ -14,9 +14,9 @@
  */
 import type { Now } from "@patina/base";
 import type { ProcessStart } from "@patina/gossip";
-import type { AgentConfig } from "../config.js";
-import { isLater } from "./duplicate-peer.js";
-import type { AgentEvent } from "../protocol.js";
+import type { AgentConfig } from "../config.ts";
+import { isLater } from "./duplicate-peer.ts";
+import type { AgentEvent } from "../protocol.ts";
 
 /** A delay that began at this time is always over. */
 const LONG_AGO_MS = -Infinity;

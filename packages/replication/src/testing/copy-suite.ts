@@ -1,7 +1,7 @@
 /** Store suite, second part: forgotten deletions, merges, hash chains and new ids. */
 import { assert, type Heads, Ranges } from "@patina/base";
-import type { DatabasePort } from "../ports.js";
-import { equal, equalStores, FAR, give, gone, made, rebuilt, row, type StoreCase } from "./store-suite.js";
+import type { DatabasePort } from "../ports.ts";
+import { equal, equalStores, FAR, give, gone, made, rebuilt, row, type StoreCase } from "./store-suite.ts";
 
 /** Forgets deletions up to these versions at once, which a store normally does over time. */
 function forgetDeletions(database: DatabasePort, heads: Heads): void {

@@ -1,7 +1,7 @@
 /** Asserts that stores have the same rows and hold the same versions. */
 import { heldVersions } from "@patina/base";
 import { expect } from "vitest";
-import type { ModelDatabase } from "./model-store.js";
+import type { ModelDatabase } from "./model-store.ts";
 
 function heldText(database: ModelDatabase): string[] {
   return [...database.holdings()].map(([origin, holding]) => `${origin} ${heldVersions(holding).toString()}`).sort();

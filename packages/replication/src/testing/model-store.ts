@@ -33,7 +33,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type { ChainsPort, MergesPort, DeletionsPort, MembersPort, DatabasePort } from "../ports.js";
+import type { ChainsPort, MergesPort, DeletionsPort, MembersPort, DatabasePort } from "../ports.ts";
 import {
   changedRow,
   decodeRows,
@@ -48,8 +48,8 @@ import {
   type RowChange,
   rowChangeOf,
   UNKNOWN,
-} from "./model-rows.js";
-import { Chains, Merges, Deletions, type Enlisted, enlistedIn, Members, NO_MEMBERS } from "./model-views.js";
+} from "./model-rows.ts";
+import { Chains, Merges, Deletions, type Enlisted, enlistedIn, Members, NO_MEMBERS } from "./model-views.ts";
 
 export const cluster: ClusterId = { name: "iad", generation: 1 };
 export const idOf = (n: number): NodeId => n.toString(16).padStart(32, "0");

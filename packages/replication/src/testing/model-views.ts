@@ -16,8 +16,8 @@ import {
   type Ranges,
   type RowWrite,
 } from "@patina/base";
-import type { ChainsPort, DatabasePort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.js";
-import { decodeRows, MEMBERS_TABLE, type ModelOrigin, type ModelRow } from "./model-rows.js";
+import type { ChainsPort, DatabasePort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.ts";
+import { decodeRows, MEMBERS_TABLE, type ModelOrigin, type ModelRow } from "./model-rows.ts";
 
 /** The state that the views share with their database. */
 interface ModelState extends Pick<DatabasePort, "origin" | "apply" | "makeDurable"> {

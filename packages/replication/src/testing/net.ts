@@ -1,10 +1,10 @@
 /** A virtual network in virtual time, for tests of the pure agent: one event at a time, all deterministic. */
 import { Rng, type Write, type WriteOutcome } from "@patina/base";
 import { decodeFrame, type Frame } from "@patina/gossip";
-import { type AgentConfig, testAgentConfig } from "../config.js";
-import type { AgentEvent } from "../protocol.js";
-import { type NodeEffect, type NodeInput, SingleThread } from "../single-thread.js";
-import { cluster, idOf, ModelDatabase } from "./model-store.js";
+import { type AgentConfig, testAgentConfig } from "../config.ts";
+import type { AgentEvent } from "../protocol.ts";
+import { type NodeEffect, type NodeInput, SingleThread } from "../single-thread.ts";
+import { cluster, idOf, ModelDatabase } from "./model-store.ts";
 
 export const WALL_MS = 1_700_000_000_000;
 

@@ -3,7 +3,7 @@
  * NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '')`.
  */
 import { assert, type Change, heldVersions, must, Ranges, type RowWrite, type WriteOutcome } from "@patina/base";
-import type { DatabasePort } from "../ports.js";
+import type { DatabasePort } from "../ports.ts";
 
 export interface StoreSubject {
   /** A new store of node `n`, in the same cluster as the others. */

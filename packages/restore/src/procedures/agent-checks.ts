@@ -9,10 +9,10 @@ import { AppError, asAppError, printable } from "@patina/base";
 import { chainBytes } from "@patina/checkpoint";
 import { API, type Body } from "@patina/contract";
 import { isDenied, mapLimited } from "@patina/operator";
-import type { InitialDatabase } from "./opening.js";
-import type { AgentFault, RestoreCluster, RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, type RunningAgent } from "./running-agents.js";
-import { deltaParentOf } from "./store-opening.js";
+import type { InitialDatabase } from "./opening.ts";
+import type { AgentFault, RestoreCluster, RestorePlan } from "./request.ts";
+import { ANSWER_WITHIN_MS, type RunningAgent } from "./running-agents.ts";
+import { deltaParentOf } from "./store-opening.ts";
 
 /** If the store hangs, every agent uses up its time limit, so a large cluster must not be asked in many rounds. */
 const ASKED_AT_ONCE_MAX = 256;

@@ -12,9 +12,9 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable } from "@patina/operator";
-import type { Condition } from "./patience.js";
-import type { RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, describeAgent, triggerGenerationCheck } from "./running-agents.js";
+import type { Condition } from "./patience.ts";
+import type { RestorePlan } from "./request.ts";
+import { ANSWER_WITHIN_MS, describeAgent, triggerGenerationCheck } from "./running-agents.ts";
 
 export interface Progress {
   readonly condition: Condition;

@@ -7,7 +7,7 @@
  */
 import { AppError, asAppError } from "@patina/base";
 import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
-import { triggerGenerationCheck, type RunningAgent } from "./running-agents.js";
+import { triggerGenerationCheck, type RunningAgent } from "./running-agents.ts";
 
 /** Several agents are asked together, because one of them may be unable to read its store. */
 const ASKED_MAX = 3;

@@ -7,11 +7,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { printable } from "@patina/base";
 import { agentsOfCluster, type FleetAgent, mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
-import { AgentPoller, type Progress } from "./agent-progress.js";
-import { quarantinedDataDirOf } from "./local-agents.js";
-import type { OvertakingWatch } from "./overtaken.js";
-import { Patience } from "./patience.js";
-import type { RestoreCluster, RestorePlan, RestoredAgent } from "./request.js";
+import { AgentPoller, type Progress } from "./agent-progress.ts";
+import { quarantinedDataDirOf } from "./local-agents.ts";
+import type { OvertakingWatch } from "./overtaken.ts";
+import { Patience } from "./patience.ts";
+import type { RestoreCluster, RestorePlan, RestoredAgent } from "./request.ts";
 
 const POLL_MS = 250;
 const UNREACHABLE = "is unreachable; it restores itself when it starts";

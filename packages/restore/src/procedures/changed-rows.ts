@@ -3,9 +3,9 @@ import { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { parseSchema, quoteName } from "@patina/database";
-import type { AgentCheck } from "./agent-checks.js";
-import type { RestoreCluster } from "./request.js";
-import { ANSWER_WITHIN_MS } from "./running-agents.js";
+import type { AgentCheck } from "./agent-checks.ts";
+import type { RestoreCluster } from "./request.ts";
+import { ANSWER_WITHIN_MS } from "./running-agents.ts";
 
 const COUNTED_WITHIN_MS = 120_000;
 /** Once one agent has counted, the others only improve the estimate, and get this much longer. */

@@ -15,10 +15,10 @@ import {
 } from "@patina/checkpoint";
 import { parseSchema, type Select, selectIn } from "@patina/database";
 import { mapLimited } from "@patina/operator";
-import { prepareTempDirPrefix } from "./checkpoint-store.js";
-import { recordsAtAgent, type ReplicaRecords, latestCheckpointsAheadOf } from "./replica-records.js";
-import type { RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { prepareTempDirPrefix } from "./checkpoint-store.ts";
+import { recordsAtAgent, type ReplicaRecords, latestCheckpointsAheadOf } from "./replica-records.ts";
+import type { RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /** The running routers that may be copied from: those that are not revoked, and are in the newest generation. */
 export interface UsableRouters {

@@ -6,9 +6,9 @@
 import { AppError } from "@patina/base";
 import { INITIAL_CHECKPOINT_GENERATION, isFutureDated, listCheckpoints, type ObjectStore } from "@patina/checkpoint";
 import { entryAgentOf, outOfReach } from "@patina/operator";
-import type { RestoreCluster, RestorePlan } from "./request.js";
-import { isReachableFromRouter } from "./routers.js";
-import { type RunningAgent, namesOf } from "./running-agents.js";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
+import { isReachableFromRouter } from "./routers.ts";
+import { type RunningAgent, namesOf } from "./running-agents.ts";
 
 /**
  * A running region should have a checkpoint this recent. It is three times the interval at which an idle region takes

@@ -4,14 +4,14 @@
  * If the global app index is recreated from the regions instead of a backup, the user's tables are preserved too.
  */
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
-import { recentCheckpointOf } from "./cluster-up-or-down.js";
-import { openNextGeneration } from "./generations.js";
-import { keepLeasedRows, planLeases } from "./leased-rows.js";
-import { withInitialDatabase, type InitialDatabase } from "./opening.js";
-import { planOf } from "./plan.js";
-import type { RestorePlan, RestoreCluster } from "./request.js";
-import { type RunningAgent, findRunningAgents } from "./running-agents.js";
-import { uploadInitialDatabase } from "./store-opening.js";
+import { recentCheckpointOf } from "./cluster-up-or-down.ts";
+import { openNextGeneration } from "./generations.ts";
+import { keepLeasedRows, planLeases } from "./leased-rows.ts";
+import { withInitialDatabase, type InitialDatabase } from "./opening.ts";
+import { planOf } from "./plan.ts";
+import type { RestorePlan, RestoreCluster } from "./request.ts";
+import { type RunningAgent, findRunningAgents } from "./running-agents.ts";
+import { uploadInitialDatabase } from "./store-opening.ts";
 
 /** The result of the first build: the final plan, or the agents' newer state if the database must be built again. */
 type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };

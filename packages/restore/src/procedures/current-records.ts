@@ -9,10 +9,10 @@
 import { withRestoredState } from "@patina/backup";
 import { type ObjectStore, highestGenerationInUse, isUnreadable } from "@patina/checkpoint";
 import { mapLimited } from "@patina/operator";
-import { prepareTempDirPrefix } from "./checkpoint-store.js";
-import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, latestCheckpointsAheadOf } from "./replica-records.js";
-import type { RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { prepareTempDirPrefix } from "./checkpoint-store.ts";
+import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, latestCheckpointsAheadOf } from "./replica-records.ts";
+import type { RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /** Returns one entry per source that was read. `restored` is the path of the database that is being restored. */
 export async function currentRecords(

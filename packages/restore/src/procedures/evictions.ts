@@ -6,8 +6,8 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem } from "@patina/base";
 import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
-import type { RestoreCluster, RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, type RunningAgent, runningNodes } from "./running-agents.js";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
+import { ANSWER_WITHIN_MS, type RunningAgent, runningNodes } from "./running-agents.ts";
 
 /** The plan is saved in the generation's record, which must stay small. */
 const APPS_NAMED_MAX = 50;

@@ -1,7 +1,7 @@
 /** Which store, key and credentials a command picks once clusters have left the shared store. */
 import { markMoved, openObjectStore, recordIncomingMove } from "@patina/checkpoint";
 import { expect, test } from "vitest";
-import { locateFleetStore } from "./fleet-store.js";
+import { locateFleetStore } from "./fleet-store.ts";
 
 const NO_AGENTS = { regions: {}, global: [] };
 

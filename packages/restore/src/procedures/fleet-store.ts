@@ -7,12 +7,12 @@ import { openStore, type Patience, S3_LIMITS, type StoreLocation } from "@patina
 import { AppError } from "@patina/base";
 import { readIncomingMove, readMoveMarker, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
-import { readOnly } from "./checkpoint-store.js";
-import { explainLateMove } from "./late-move.js";
-import { claimStoreOrThrow } from "./preconditions.js";
-import type { RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
-import { assertAgentsUseStore } from "./same-store.js";
+import { readOnly } from "./checkpoint-store.ts";
+import { explainLateMove } from "./late-move.ts";
+import { claimStoreOrThrow } from "./preconditions.ts";
+import type { RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
+import { assertAgentsUseStore } from "./same-store.ts";
 
 /**
  * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. The

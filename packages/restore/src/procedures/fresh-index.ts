@@ -7,8 +7,8 @@ import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
 import { heartbeatWrite, placementWrites } from "@patina/router";
-import type { RestoreCluster } from "./request.js";
-import { type KnownRegion, regionsAt } from "./routers.js";
+import type { RestoreCluster } from "./request.ts";
+import { type KnownRegion, regionsAt } from "./routers.ts";
 
 const LIST_WITHIN_MS = 120_000;
 /** The most agent URLs to record for a region. A few are enough, because the region's next heartbeat replaces them. */

@@ -11,7 +11,7 @@ import { API } from "@patina/contract";
 import { deletionsLostToFutureRowsIn, restampImage } from "@patina/database";
 import { mapLimited } from "@patina/operator";
 import { newNodeId, systemNow } from "@patina/system";
-import type { RunningAgent } from "./running-agents.js";
+import type { RunningAgent } from "./running-agents.ts";
 
 /**
  * How many agents with future timestamps, and how many without, are asked for a checkpoint. A few suffice, because the

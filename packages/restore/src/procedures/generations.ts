@@ -19,10 +19,10 @@ import {
 } from "@patina/checkpoint";
 import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
-import { CHECKPOINTED_WITHIN_MS } from "./cluster-up-or-down.js";
-import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
-import { type KnownRegion, regionsAt } from "./routers.js";
-import type { RunningAgent } from "./running-agents.js";
+import { CHECKPOINTED_WITHIN_MS } from "./cluster-up-or-down.ts";
+import { planSchema, type RestoreCluster, type RestorePlan } from "./request.ts";
+import { type KnownRegion, regionsAt } from "./routers.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /**
  * How long an interrupted restore can be resumed. By then the agents have switched on their own, so the same command

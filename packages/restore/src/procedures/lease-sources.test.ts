@@ -1,6 +1,6 @@
 /** Whose leased rows a restore into generation 4 keeps, depending on the restore that began generation 3. */
 import { expect, test } from "vitest";
-import { type LeaseHolder, leaseSources, type PreviousRestore } from "./lease-sources.js";
+import { type LeaseHolder, leaseSources, type PreviousRestore } from "./lease-sources.ts";
 
 const at = (node: string, generation: number, isInLine = false): LeaseHolder => ({ node, generation, isInLine });
 const REVERTING = { parent: 2, running: ["a", "b", "c"] };

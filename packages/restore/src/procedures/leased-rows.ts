@@ -12,13 +12,13 @@ import type { ObjectStore } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { carryOverLeases, compareLeases, describeImage, type LeaseComparison } from "@patina/database";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
-import { select } from "../rewrite/exact-query.js";
-import { previousRestore } from "./generations.js";
-import { type LeaseSources, leaseSources } from "./lease-sources.js";
-import type { InitialDatabase } from "./opening.js";
-import { revokedHostsOf } from "./replica-records.js";
-import type { RestoreCluster, RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, namesOf, type RunningAgent } from "./running-agents.js";
+import { select } from "../rewrite/exact-query.ts";
+import { previousRestore } from "./generations.ts";
+import { type LeaseSources, leaseSources } from "./lease-sources.ts";
+import type { InitialDatabase } from "./opening.ts";
+import { revokedHostsOf } from "./replica-records.ts";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
+import { ANSWER_WITHIN_MS, namesOf, type RunningAgent } from "./running-agents.ts";
 
 /** An agent that hangs must not hold up the restore. */
 const QUERY_SECONDS_MAX = 15;

@@ -10,7 +10,7 @@ import type { ObjectStore } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { agentsOfCluster, type Fleet, type FleetAgent } from "@patina/operator";
 import { prepareDataDir, quarantineName } from "@patina/backup";
-import type { RestoreCluster, RestorePlan } from "./request.js";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
 
 const CONTROL_WITHIN_MS = 3000;
 

@@ -13,12 +13,12 @@ import type { RowWrite } from "@patina/base";
 import type { Manifest, ObjectStore } from "@patina/checkpoint";
 import { eventEndRow, eventStartRow, prepareNextGeneration } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { currentRecords } from "./current-records.js";
-import { presentMs } from "./future-timestamps.js";
-import type { RestoreCluster } from "./request.js";
-import { type RestoredData, withCheckpointData, withRebuiltIndex } from "./restored-data.js";
-import { type RunningAgent, runningNodes } from "./running-agents.js";
-import { mergeEvents, mergeOrders, validTokens } from "./tokens.js";
+import { currentRecords } from "./current-records.ts";
+import { presentMs } from "./future-timestamps.ts";
+import type { RestoreCluster } from "./request.ts";
+import { type RestoredData, withCheckpointData, withRebuiltIndex } from "./restored-data.ts";
+import { type RunningAgent, runningNodes } from "./running-agents.ts";
+import { mergeEvents, mergeOrders, validTokens } from "./tokens.ts";
 
 export interface InitialDatabase extends RestoredData {
   /** The checkpoint in the fleet's own store that this database builds on, if any. */

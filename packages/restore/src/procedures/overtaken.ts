@@ -6,8 +6,8 @@ import { AppError } from "@patina/base";
 import { type CurrentGeneration, currentGenerationIfNewer, type ObjectStore } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import { markFinished } from "./generations.js";
-import type { RestorePlan } from "./request.js";
+import { markFinished } from "./generations.ts";
+import type { RestorePlan } from "./request.ts";
 
 /** How often a waiting command looks for a later restore. Each look costs two listings. */
 const CHECK_EVERY_MS = 2000;

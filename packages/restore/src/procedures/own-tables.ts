@@ -10,11 +10,11 @@ import { highestGenerationInUse, type ObjectStore } from "@patina/checkpoint";
 import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select } from "@patina/database";
 import { INDEX_TABLES } from "@patina/router";
 import { newNodeId } from "@patina/system";
-import { select } from "../rewrite/exact-query.js";
-import { addLatestCheckpoint, type UsableRouters } from "./checkpoint-rows.js";
-import { revokedHostsOf } from "./replica-records.js";
-import type { OwnTables, RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { select } from "../rewrite/exact-query.ts";
+import { addLatestCheckpoint, type UsableRouters } from "./checkpoint-rows.ts";
+import { revokedHostsOf } from "./replica-records.ts";
+import type { OwnTables, RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /** Creates the database `path` with the user's tables and an empty index. Throws if copying from a router fails. */
 export async function createWithOwnTables(

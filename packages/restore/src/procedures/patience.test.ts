@@ -1,6 +1,6 @@
 /** A restore command gives up on a dead host soon, but not on one that is merely slow. */
 import { expect, test } from "vitest";
-import { type Condition, Patience } from "./patience.js";
+import { type Condition, Patience } from "./patience.ts";
 
 const SMALL = { bytes: 0, storedBytes: 0 };
 const LARGE = { bytes: 1e9, storedBytes: 2e8 };

@@ -3,7 +3,7 @@
  * others a time that depends on their trouble. Giving up changes nothing for an agent, which still restores itself.
  */
 import { TURN_LIMITS } from "@patina/backup";
-import type { RestorePlan } from "./request.js";
+import type { RestorePlan } from "./request.ts";
 
 /**
  * - `silent`: the agent does not respond. It may be restarting, or dead.

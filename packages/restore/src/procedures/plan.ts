@@ -6,15 +6,15 @@
 import { tipOf } from "@patina/backup";
 import { INITIAL_CHECKPOINT_GENERATION, type Chain } from "@patina/checkpoint";
 import { describeImage } from "@patina/database";
-import { assertEnoughAgentsCanRestore, checkAgents } from "./agent-checks.js";
-import { changedRows } from "./changed-rows.js";
-import { planEvictions } from "./evictions.js";
-import type { InitialDatabase } from "./opening.js";
-import type { RestoreCluster, RestorePlan } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
-import { compareSchemas } from "./schema-files.js";
-import { planSwitching } from "./switching.js";
-import { countTokens } from "./tokens.js";
+import { assertEnoughAgentsCanRestore, checkAgents } from "./agent-checks.ts";
+import { changedRows } from "./changed-rows.ts";
+import { planEvictions } from "./evictions.ts";
+import type { InitialDatabase } from "./opening.ts";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
+import { compareSchemas } from "./schema-files.ts";
+import { planSwitching } from "./switching.ts";
+import { countTokens } from "./tokens.ts";
 
 /** Throws `agents-cannot-restore`. */
 export async function planOf(

@@ -3,11 +3,11 @@
  * cluster must be up or down, as the request expects.
  */
 import { type ObjectStore, checkOwnership, claimStore, foreignStoreError } from "@patina/checkpoint";
-import { haveAgentCheckStore } from "./agent-store-check.js";
-import { assertClusterIsDown, assertClusterIsUp } from "./cluster-up-or-down.js";
-import { assertLocalDataReplaceable } from "./local-agents.js";
-import type { RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { haveAgentCheckStore } from "./agent-store-check.ts";
+import { assertClusterIsDown, assertClusterIsUp } from "./cluster-up-or-down.ts";
+import { assertLocalDataReplaceable } from "./local-agents.ts";
+import type { RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /**
  * Throws `store-foreign` if the store's backups seem to be another fleet's. A store identifies its owner by CAs and

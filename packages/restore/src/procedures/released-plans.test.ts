@@ -7,8 +7,8 @@ import { readFileSync } from "node:fs";
 import { must } from "@patina/base";
 import { generationKey, MemoryObjectStore, readLatestGenerationRecord } from "@patina/checkpoint";
 import { expect, test } from "vitest";
-import { interruptedRun } from "./generations.js";
-import type { RestoreCluster, RestorePlan } from "./request.js";
+import { interruptedRun } from "./generations.ts";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
 
 type Request = Pick<RestoreCluster, "reason" | "mode" | "cluster" | "keepsLeased">;
 

@@ -11,7 +11,7 @@ import { type RowWrite, asAppError, Ranges } from "@patina/base";
 import { type ObjectStore, type Manifest, ChainSearch, hasAllWritesOf } from "@patina/checkpoint";
 import { TOKENS, ORDERS, queryImage, EVENT_ROWS, HOST_REVOCATIONS } from "@patina/database";
 import { mapLimited } from "@patina/operator";
-import type { RunningAgent } from "./running-agents.js";
+import type { RunningAgent } from "./running-agents.ts";
 
 export interface TokenRow {
   readonly values: RowWrite["values"];

@@ -9,18 +9,18 @@
 import { backUpAndRecreateRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { agentsOfCluster, findRegionAgent, type Fleet, GLOBAL_CLUSTER, settleMoves } from "@patina/operator";
-import { switchAgentsToGeneration } from "./agents.js";
-import { buildAndCommit } from "./commit-restore.js";
-import { openFleetStore } from "./fleet-store.js";
-import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.js";
-import { interruptedRun, markFinished, nextGeneration } from "./generations.js";
-import { assertCanKeepLeased } from "./leased-rows.js";
-import { startLocalAgents } from "./local-agents.js";
-import { overtakenError, OvertakingWatch } from "./overtaken.js";
-import { assertClusterState } from "./preconditions.js";
-import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
-import { waitForRouters } from "./routers.js";
-import { findRunningAgents, type RunningAgent } from "./running-agents.js";
+import { switchAgentsToGeneration } from "./agents.ts";
+import { buildAndCommit } from "./commit-restore.ts";
+import { openFleetStore } from "./fleet-store.ts";
+import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.ts";
+import { interruptedRun, markFinished, nextGeneration } from "./generations.ts";
+import { assertCanKeepLeased } from "./leased-rows.ts";
+import { startLocalAgents } from "./local-agents.ts";
+import { overtakenError, OvertakingWatch } from "./overtaken.ts";
+import { assertClusterState } from "./preconditions.ts";
+import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.ts";
+import { waitForRouters } from "./routers.ts";
+import { findRunningAgents, type RunningAgent } from "./running-agents.ts";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged`,

@@ -16,13 +16,13 @@ import {
 } from "@patina/checkpoint";
 import { restampImage } from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { readOnly, prepareTempDirPrefix } from "./checkpoint-store.js";
-import { freshIndex } from "./fresh-index.js";
-import { lowerFutureTimestamps, presentMs } from "./future-timestamps.js";
-import { createWithOwnTables } from "./own-tables.js";
-import { revokedHostsOf } from "./replica-records.js";
-import type { OwnTables, RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import { readOnly, prepareTempDirPrefix } from "./checkpoint-store.ts";
+import { freshIndex } from "./fresh-index.ts";
+import { lowerFutureTimestamps, presentMs } from "./future-timestamps.ts";
+import { createWithOwnTables } from "./own-tables.ts";
+import { revokedHostsOf } from "./replica-records.ts";
+import type { OwnTables, RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 export interface RestoredData {
   /** The path of the temporary SQLite file. */

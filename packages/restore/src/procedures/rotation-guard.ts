@@ -6,9 +6,9 @@
 import { AppError } from "@patina/base";
 import { hasCheckpoints, type KeyRing, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER, placeOfStore } from "@patina/operator";
-import { type RunningHost, surveyFleet } from "../store/survey.js";
-import { namedStore } from "./fleet-store.js";
-import { probeForStoreMismatch } from "./same-store.js";
+import { type RunningHost, surveyFleet } from "../store/survey.ts";
+import { namedStore } from "./fleet-store.ts";
+import { probeForStoreMismatch } from "./same-store.ts";
 
 /** The fleet to which the key file probably belongs. */
 export interface KeyOwner {

@@ -18,8 +18,8 @@ import {
   mapLimited,
 } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import type { OvertakingWatch } from "./overtaken.js";
-import type { RestorePlan } from "./request.js";
+import type { OvertakingWatch } from "./overtaken.ts";
+import type { RestorePlan } from "./request.ts";
 
 export interface KnownRegion {
   readonly region: string;

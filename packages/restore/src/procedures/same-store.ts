@@ -10,8 +10,8 @@ import { AppError, asAppError } from "@patina/base";
 import { foreignStoreError, type ObjectStore, checkOwnership } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
-import type { RestoreCluster } from "./request.js";
-import type { RunningAgent } from "./running-agents.js";
+import type { RestoreCluster } from "./request.ts";
+import type { RunningAgent } from "./running-agents.ts";
 
 /** The timeout is long, because the agent has to contact its store before it responds. */
 const ANSWER_WITHIN_MS = 30_000;

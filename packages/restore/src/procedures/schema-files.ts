@@ -15,8 +15,8 @@ import {
   whyRowsViolateSchema,
 } from "@patina/database";
 import { mapLimited } from "@patina/operator";
-import type { RestorePlan, SchemaNote } from "./request.js";
-import { type RunningAgent, namesOf } from "./running-agents.js";
+import type { RestorePlan, SchemaNote } from "./request.ts";
+import { type RunningAgent, namesOf } from "./running-agents.ts";
 
 type Verdict = Omit<SchemaNote, "agents">;
 

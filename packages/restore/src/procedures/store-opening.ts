@@ -15,7 +15,7 @@ import {
   manifestHoldings,
 } from "@patina/checkpoint";
 import { takeDelta, convertToImage } from "@patina/database";
-import type { InitialDatabase } from "./opening.js";
+import type { InitialDatabase } from "./opening.ts";
 
 export async function uploadInitialDatabase(objects: ObjectStore, initial: InitialDatabase): Promise<Manifest> {
   const { origin, atMs } = initial;

@@ -14,7 +14,7 @@ import {
 import type { Fleet } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { remedyForLoss } from "@patina/backup";
-import { namedStore, openFleetStore } from "./fleet-store.js";
+import { namedStore, openFleetStore } from "./fleet-store.ts";
 
 export interface StoreStatus {
   /** The age of the newest checkpoint. Undefined if there is none, or `wantsAge` was false. */

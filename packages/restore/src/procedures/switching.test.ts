@@ -1,7 +1,7 @@
 /** A plan warns of an outage exactly when turns cannot prevent one. */
 import { expect, test } from "vitest";
-import { needsForce } from "./agent-checks.js";
-import { switchingLines } from "./switching.js";
+import { needsForce } from "./agent-checks.ts";
+import { switchingLines } from "./switching.ts";
 
 function warningsFor(size: number, more: { inTurns?: boolean; older?: string; unsettled?: string } = {}): string {
   const nodes = Array.from({ length: size }, (_, index) => `n${index}`);

@@ -4,9 +4,9 @@ import { TURN_LIMITS } from "@patina/backup";
 import { printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { mapLimited } from "@patina/operator";
-import type { AgentCheck } from "./agent-checks.js";
-import type { RestoreCluster, RestorePlan } from "./request.js";
-import { ANSWER_WITHIN_MS, namesOf, runningNodes } from "./running-agents.js";
+import type { AgentCheck } from "./agent-checks.ts";
+import type { RestoreCluster, RestorePlan } from "./request.ts";
+import { ANSWER_WITHIN_MS, namesOf, runningNodes } from "./running-agents.ts";
 
 export async function planSwitching(
   { isAtOnce = false }: RestoreCluster,

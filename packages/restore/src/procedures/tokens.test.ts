@@ -1,7 +1,7 @@
 /** Which rows of the table of tokens a restore takes from several copies. */
 import { expect, test } from "vitest";
-import type { ReplicaRecords } from "./replica-records.js";
-import { validTokens } from "./tokens.js";
+import type { ReplicaRecords } from "./replica-records.ts";
+import { validTokens } from "./tokens.ts";
 
 /** It holds the versions up to `head`, and has the row in the version `written`. */
 function witness(head: number, written?: number): ReplicaRecords {

@@ -5,7 +5,7 @@
  */
 import { type RowWrite, Ranges } from "@patina/base";
 import { recordKindOf, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@patina/database";
-import type { ReplicaRecords, TokenRow } from "./replica-records.js";
+import type { ReplicaRecords, TokenRow } from "./replica-records.ts";
 
 /**
  * Returns the rows to keep in the token table, each in its newest version. The table has two kinds of row:

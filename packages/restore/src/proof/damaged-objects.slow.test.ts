@@ -16,7 +16,7 @@ import {
 } from "@patina/checkpoint";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, type Harm, MINUTE, REVOKED } from "@patina/backup/testing";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 const ROWS = ["a", "b", "c", "d"];
 const HARMS: readonly Harm[] = ["flip a bit", "cut it short", "delete it"];

@@ -2,7 +2,7 @@
 import { authoritiesOf, hasRevocationNotice, readLatestGenerationRecord } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, REVOKED, rowsIn } from "@patina/backup/testing";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 const DAYS = 60;
 

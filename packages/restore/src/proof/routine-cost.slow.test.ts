@@ -3,7 +3,7 @@ import { listCheckpoints, manifestKey, type ObjectStore } from "@patina/checkpoi
 import { expect, onTestFinished, test, vi } from "vitest";
 import { GenerationWatch } from "@patina/backup";
 import { CLUSTER, DAY, MINUTE } from "@patina/backup/testing";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 /** An entry of S3's answer to a list. */
 const LISTED_BYTES = 260;

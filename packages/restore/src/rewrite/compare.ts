@@ -12,11 +12,11 @@ import { must, type SqlValue } from "@patina/base";
 import { encodeKey, ownerName, type TableSchema } from "@patina/database";
 import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
-import { moveNotes, runningRegistrars } from "./internal-tables.js";
-import type { LiveCluster } from "./live-cluster.js";
-import { columnsOf, type Key, presentRows } from "./live-rows.js";
-import type { Plan } from "./plan.js";
-import { createRowConverter } from "./row-converter.js";
+import { moveNotes, runningRegistrars } from "./internal-tables.ts";
+import type { LiveCluster } from "./live-cluster.ts";
+import { columnsOf, type Key, presentRows } from "./live-rows.ts";
+import type { Plan } from "./plan.ts";
+import { createRowConverter } from "./row-converter.ts";
 
 export interface WantedRow {
   readonly key: Key;

@@ -6,7 +6,7 @@
 import type { Action, LeftBecause } from "@patina/backup";
 import { valueToJson, type SqlValue } from "@patina/base";
 import { type TableSchema, isSameValue, decodeKey } from "@patina/database";
-import { columnsOf } from "./live-rows.js";
+import { columnsOf } from "./live-rows.ts";
 
 /** Either the write that a row needs, or the reason why it is left alone. */
 export type Outcome = Action | LeftBecause;

@@ -8,7 +8,7 @@
  */
 import { type PatinaClient } from "@patina/api/client";
 import { rowsTable, type TableSchema } from "@patina/database";
-import { select } from "./exact-query.js";
+import { select } from "./exact-query.ts";
 
 const MOVES = rowsTable("_patina_moves");
 const REGISTRARS = rowsTable("_patina_registrars");

@@ -8,7 +8,7 @@ import { type PatinaClient } from "@patina/api/client";
 import type { Present } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
 import { type TableSchema, quoteName, rowsTable, encodeKey, keyEquals } from "@patina/database";
-import { select } from "./exact-query.js";
+import { select } from "./exact-query.ts";
 
 export type Key = readonly SqlValue[];
 

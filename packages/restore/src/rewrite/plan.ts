@@ -8,8 +8,8 @@ import { type Action, ACTIONS, type LeftBecause } from "@patina/backup";
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import { encodeKey, type TableSchema } from "@patina/database";
 import { Database, type PreparedStatement } from "@patina/sqlite";
-import { type Outcome, type Difference, type StoredRow, shownRow } from "./difference.js";
-import type { Key } from "./live-rows.js";
+import { type Outcome, type Difference, type StoredRow, shownRow } from "./difference.ts";
+import type { Key } from "./live-rows.ts";
 
 export interface PlannedRow {
   readonly key: Key;

@@ -15,11 +15,11 @@ import type { PatinaClient, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, asAppError, type ErrorCode, must } from "@patina/base";
 import { API, REWRITE_ROWS_MAX } from "@patina/contract";
 import pLimit from "p-limit";
-import { addDifferencesToPlan, type WantedTable } from "./compare.js";
-import type { Difference } from "./difference.js";
-import type { LiveCluster } from "./live-cluster.js";
-import { columnsOf } from "./live-rows.js";
-import { Plan, type Share, type WaitingRow } from "./plan.js";
+import { addDifferencesToPlan, type WantedTable } from "./compare.ts";
+import type { Difference } from "./difference.ts";
+import type { LiveCluster } from "./live-cluster.ts";
+import { columnsOf } from "./live-rows.ts";
+import { Plan, type Share, type WaitingRow } from "./plan.ts";
 
 /** The choices if a row's owner has no running agent: fail, skip its rows, or let another agent write them. */
 export const ABSENT_OWNERS = ["refuse", "skip", "stand-in"] as const;

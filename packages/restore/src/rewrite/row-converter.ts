@@ -8,7 +8,7 @@ import type { Present } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
 import { type TableSchema, quoteName } from "@patina/database";
 import { Database } from "@patina/sqlite";
-import { columnsOf } from "./live-rows.js";
+import { columnsOf } from "./live-rows.ts";
 
 interface ConvertedRow {
   readonly values: readonly SqlValue[];

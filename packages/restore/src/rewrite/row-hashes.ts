@@ -6,8 +6,8 @@
 import { type PatinaClient } from "@patina/api/client";
 import type { SqlValue } from "@patina/base";
 import { type TableSchema, keyOrder, keyRange, quoteName } from "@patina/database";
-import { select } from "./exact-query.js";
-import { type Key, tableWithTimestamps } from "./live-rows.js";
+import { select } from "./exact-query.ts";
+import { type Key, tableWithTimestamps } from "./live-rows.ts";
 
 /** A range of primary keys, which excludes `after` and includes `upTo`. A missing bound is unlimited. */
 export interface KeyRange {

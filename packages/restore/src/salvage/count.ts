@@ -5,9 +5,9 @@
  */
 import { originNode } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { type RowFilter } from "./filter.js";
-import { forEachSelectedRow } from "./load-rows.js";
-import type { Source } from "./sources.js";
+import { type RowFilter } from "./filter.ts";
+import { forEachSelectedRow } from "./load-rows.ts";
+import type { Source } from "./sources.ts";
 
 export interface SalvageCount {
   readonly table: string;

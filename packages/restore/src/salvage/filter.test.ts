@@ -1,6 +1,6 @@
 /** A forgotten deletion has no known writer or time, so a filter that needs them leaves it out. */
 import { expect, test } from "vitest";
-import { RowFilter } from "./filter.js";
+import { RowFilter } from "./filter.ts";
 
 const ROW = {
   table: "t",

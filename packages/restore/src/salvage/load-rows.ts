@@ -5,10 +5,10 @@
 import { AppError } from "@patina/base";
 import type { SalvagedRow } from "@patina/database";
 import { type Database } from "@patina/sqlite";
-import type { LiveCluster } from "../rewrite/live-cluster.js";
-import { columnsOf } from "../rewrite/live-rows.js";
-import { type RowFilter } from "./filter.js";
-import { type Source, rowsOf } from "./sources.js";
+import type { LiveCluster } from "../rewrite/live-cluster.ts";
+import { columnsOf } from "../rewrite/live-rows.ts";
+import { type RowFilter } from "./filter.ts";
+import { type Source, rowsOf } from "./sources.ts";
 
 export interface SavedRowSelection {
   /** The files of saved rows. Each is a path on this host, or an object that describes a file at an agent. */

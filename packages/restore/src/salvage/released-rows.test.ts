@@ -1,7 +1,7 @@
 /** Reads the `salvage.leased.ndjson` in which an agent of version 0.6.0 (467b11b62) saved a row whose table a rollback removed. */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { rowsOf } from "./sources.js";
+import { rowsOf } from "./sources.ts";
 
 test("a leased row that did not fit the restored schema is read with its values and its time", async () => {
   const rows = [];

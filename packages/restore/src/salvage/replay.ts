@@ -10,13 +10,13 @@ import { AppError } from "@patina/base";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import type { Fleet } from "@patina/operator";
 import { Database } from "@patina/sqlite";
-import type { Difference } from "../rewrite/difference.js";
-import { lastMoveMs } from "../rewrite/internal-tables.js";
-import { openLiveCluster, type LiveCluster } from "../rewrite/live-cluster.js";
-import { type RewriteOptions, rewrite } from "../rewrite/rewrite.js";
-import { type SavedRowSelection, loadLatestRows } from "./load-rows.js";
-import type { Source } from "./sources.js";
-import { wantedTable } from "./wanted-rows.js";
+import type { Difference } from "../rewrite/difference.ts";
+import { lastMoveMs } from "../rewrite/internal-tables.ts";
+import { openLiveCluster, type LiveCluster } from "../rewrite/live-cluster.ts";
+import { type RewriteOptions, rewrite } from "../rewrite/rewrite.ts";
+import { type SavedRowSelection, loadLatestRows } from "./load-rows.ts";
+import type { Source } from "./sources.ts";
+import { wantedTable } from "./wanted-rows.ts";
 
 export interface Replay extends RewriteOptions, SavedRowSelection {
   readonly fleet: Fleet;

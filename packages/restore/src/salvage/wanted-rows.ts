@@ -11,11 +11,11 @@ import { toValues } from "@patina/api";
 import { ACTIONS, endOfMs } from "@patina/backup";
 import type { TableSchema, SalvagedRow } from "@patina/database";
 import { type Database } from "@patina/sqlite";
-import type { WantedTable, WantedRow } from "../rewrite/compare.js";
-import { moveNotes, moveTimes } from "../rewrite/internal-tables.js";
-import type { LiveCluster } from "../rewrite/live-cluster.js";
-import { hasMovedAway } from "./moved-away.js";
-import { recreationTimes } from "./recreation-times.js";
+import type { WantedTable, WantedRow } from "../rewrite/compare.ts";
+import { moveNotes, moveTimes } from "../rewrite/internal-tables.ts";
+import type { LiveCluster } from "../rewrite/live-cluster.ts";
+import { hasMovedAway } from "./moved-away.ts";
+import { recreationTimes } from "./recreation-times.ts";
 
 /**
  * Returns the table's saved rows, and the rules for writing them. The rows come from the temporary table `rows` in

@@ -3,7 +3,7 @@
  * retires the old keys, because those hosts would lose access to their checkpoints. The `running` hosts have reported
  * their keys. The `silent` hosts did not respond, so they may have any key.
  */
-import type { Survey } from "./survey.js";
+import type { Survey } from "./survey.ts";
 
 /**
  * Returns a line for each host that has, or may have, only older keys. `ids` are the keys in the key file, with the

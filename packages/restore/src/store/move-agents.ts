@@ -11,9 +11,9 @@ import { AppError, asAppError } from "@patina/base";
 import { type ObjectStore, textOfKeyRing } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { mapLimited } from "@patina/operator";
-import { whyNotReady } from "./move-readiness.js";
-import type { MoveStore, StoreAccess } from "./move-request.js";
-import { type RunningHost, surveyFleet } from "./survey.js";
+import { whyNotReady } from "./move-readiness.ts";
+import type { MoveStore, StoreAccess } from "./move-request.ts";
+import { type RunningHost, surveyFleet } from "./survey.ts";
 
 /** The timeout is long, because the agent contacts both stores before it responds. */
 const STEP_WITHIN_MS = 60_000;

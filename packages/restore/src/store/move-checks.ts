@@ -16,8 +16,8 @@ import {
 } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { newBytes } from "@patina/system";
-import type { MoveStore } from "./move-request.js";
-import type { RunningHost } from "./survey.js";
+import type { MoveStore } from "./move-request.ts";
+import type { RunningHost } from "./survey.ts";
 
 /**
  * Checks that every cluster that the move marker would stop belongs to this fleet. Unless one cluster moves alone,

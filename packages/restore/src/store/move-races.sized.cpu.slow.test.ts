@@ -8,8 +8,8 @@ import { asAppError } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { listCheckpoints, verifyCheckpoint } from "@patina/checkpoint";
 import { expect, onTestFinished, test } from "vitest";
-import { type MoveKind, MovingRegion, type Raced, type Schedule } from "../testing/moving-region.js";
-import { NEVER, type Stop } from "../testing/stepped-process.js";
+import { type MoveKind, MovingRegion, type Raced, type Schedule } from "../testing/moving-region.ts";
+import { NEVER, type Stop } from "../testing/stepped-process.ts";
 
 /** Schedules from one that is played to the next. It is prime, so that it does not always skip the same stops. */
 const STRIDE = sized(23, 1);

@@ -5,7 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import type { IncomingMove } from "@patina/checkpoint";
-import type { Survey } from "./survey.js";
+import type { Survey } from "./survey.ts";
 
 export interface Destination {
   readonly url: string;

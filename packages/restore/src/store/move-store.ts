@@ -30,11 +30,11 @@ import {
 } from "@patina/checkpoint";
 import { type Fleet, mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
-import { requireSwitchableAgents, checkAccess, requestStep } from "./move-agents.js";
-import { assertOwnsAllClusters, assertDistinctStores, assertCopyRestorable } from "./move-checks.js";
-import { whyDestinationUnusable } from "./move-readiness.js";
-import type { MoveStore, StoreAccess } from "./move-request.js";
-import { surveyFleet } from "./survey.js";
+import { requireSwitchableAgents, checkAccess, requestStep } from "./move-agents.ts";
+import { assertOwnsAllClusters, assertDistinctStores, assertCopyRestorable } from "./move-checks.ts";
+import { whyDestinationUnusable } from "./move-readiness.ts";
+import type { MoveStore, StoreAccess } from "./move-request.ts";
+import { surveyFleet } from "./survey.ts";
 
 /** Opens a store without its key, which the marker and the arrival record do not need. */
 function openBare({ url, credentials }: Omit<StoreAccess, "ring">): ObjectStore {

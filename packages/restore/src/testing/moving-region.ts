@@ -8,10 +8,10 @@ import { must } from "@patina/base";
 import { newKeyRing, type ObjectStore, openObjectStore, readKeyRing, textOfKeyRing } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
 import { newBytes } from "@patina/system";
-import type { StoreAccess } from "../store/move-request.js";
-import { copyAndCommitMove, switchAgents } from "../store/move-store.js";
-import { RestorableRegion } from "./restorable-region.js";
-import { type Outcome, SteppedProcess, stepRequestsTo, type Stop } from "./stepped-process.js";
+import type { StoreAccess } from "../store/move-request.ts";
+import { copyAndCommitMove, switchAgents } from "../store/move-store.ts";
+import { RestorableRegion } from "./restorable-region.ts";
+import { type Outcome, SteppedProcess, stepRequestsTo, type Stop } from "./stepped-process.ts";
 
 export interface MoveKind {
   /** `fleet` moves a plain store as a whole. `cluster` moves one cluster out of an encrypted store, to a new key. */

@@ -1,7 +1,7 @@
 /** A region of one member in the test's process, which an operator can also restore. */
 import { CLAIMANT, CLUSTER, LoneRegion } from "@patina/backup/testing";
-import type { RestoreCluster, RestoredCluster } from "../procedures/request.js";
-import { restoreCluster } from "../procedures/restore-cluster.js";
+import type { RestoreCluster, RestoredCluster } from "../procedures/request.ts";
+import { restoreCluster } from "../procedures/restore-cluster.ts";
 
 const ignore = (): void => undefined;
 

@@ -12,11 +12,11 @@ import type { Bounds } from "@patina/backup";
 import type { SqlValue } from "@patina/base";
 import { keyEquals, keyOrder, quoteName, sqlError } from "@patina/database";
 import type { Database } from "@patina/sqlite";
-import type { WantedRow } from "../rewrite/compare.js";
-import { columnsOf, tableWithTimestamps } from "../rewrite/live-rows.js";
-import { type KeyRange, hashPages, keysWithHashes } from "../rewrite/row-hashes.js";
-import { boundsForRow } from "./row-bounds.js";
-import type { SelectedTable } from "./selection.js";
+import type { WantedRow } from "../rewrite/compare.ts";
+import { columnsOf, tableWithTimestamps } from "../rewrite/live-rows.ts";
+import { type KeyRange, hashPages, keysWithHashes } from "../rewrite/row-hashes.ts";
+import { boundsForRow } from "./row-bounds.ts";
+import type { SelectedTable } from "./selection.ts";
 
 /**
  * The SQL for a row's hash in the checkpoint. A row that was written directly to the SQLite file has no hash. The

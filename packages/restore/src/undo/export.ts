@@ -11,8 +11,8 @@ import { Database } from "@patina/sqlite";
 import { quoteName } from "@patina/database";
 import { moveDurably, syncToDisk } from "@patina/system";
 import { openStore, type StoreLocation } from "@patina/backup";
-import { columnsOf } from "../rewrite/live-rows.js";
-import { openCheckpointDatabase, type Past } from "./past.js";
+import { columnsOf } from "../rewrite/live-rows.ts";
+import { openCheckpointDatabase, type Past } from "./past.ts";
 
 export interface Export {
   readonly url: string;

@@ -7,7 +7,7 @@ import { rmSync } from "node:fs";
 import type { Manifest } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { parseSchema, type Schema } from "@patina/database";
-import { readOnly, prepareTempDirPrefix } from "../procedures/checkpoint-store.js";
+import { readOnly, prepareTempDirPrefix } from "../procedures/checkpoint-store.ts";
 import { type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 
 export interface Past {

@@ -1,7 +1,7 @@
 /** A selection that cannot be understood is refused, and never widened. */
 import { parseSchema } from "@patina/database";
 import { expect, test } from "vitest";
-import { type Selection, selectTables } from "./selection.js";
+import { type Selection, selectTables } from "./selection.ts";
 
 const table = (name: string, columns: string): string => `CREATE TABLE ${name} (${columns} TEXT NOT NULL PRIMARY KEY);`;
 const schemas = {

@@ -9,14 +9,14 @@ import { type Bounds, endOfMs } from "@patina/backup";
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
 import { type Damaged, withManifestCache, type Manifest, readManifest } from "@patina/checkpoint";
 import { agentsOf, type Fleet } from "@patina/operator";
-import { openFleetStore } from "../procedures/fleet-store.js";
-import { assertTimeNotInFuture } from "../procedures/future-timestamps.js";
-import type { Difference } from "../rewrite/difference.js";
-import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
-import { rewrite } from "../rewrite/rewrite.js";
-import { openCheckpointDatabase, type Past } from "./past.js";
-import { UnfinishedUndo } from "./unfinished.js";
-import { type UndoOptions, wantedTables } from "./wanted-tables.js";
+import { openFleetStore } from "../procedures/fleet-store.ts";
+import { assertTimeNotInFuture } from "../procedures/future-timestamps.ts";
+import type { Difference } from "../rewrite/difference.ts";
+import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.ts";
+import { rewrite } from "../rewrite/rewrite.ts";
+import { openCheckpointDatabase, type Past } from "./past.ts";
+import { UnfinishedUndo } from "./unfinished.ts";
+import { type UndoOptions, wantedTables } from "./wanted-tables.ts";
 
 export interface Undo extends UndoOptions {
   readonly fleet: Fleet;

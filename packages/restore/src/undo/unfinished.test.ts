@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hlcFromMs } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { UnfinishedUndo } from "./unfinished.js";
+import { UnfinishedUndo } from "./unfinished.ts";
 
 const BEGAN = hlcFromMs(Date.UTC(2026, 0, 1));
 let dir: string;

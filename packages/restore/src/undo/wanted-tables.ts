@@ -10,13 +10,13 @@ import { AppError } from "@patina/base";
 import { type TableSchema, rowsTable } from "@patina/database";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { type Database } from "@patina/sqlite";
-import type { WantedTable } from "../rewrite/compare.js";
-import { lastMoveMs } from "../rewrite/internal-tables.js";
-import type { LiveCluster } from "../rewrite/live-cluster.js";
-import type { RewriteOptions } from "../rewrite/rewrite.js";
-import { differingRows } from "./differing-rows.js";
-import type { Past } from "./past.js";
-import { type Selection, selectTables } from "./selection.js";
+import type { WantedTable } from "../rewrite/compare.ts";
+import { lastMoveMs } from "../rewrite/internal-tables.ts";
+import type { LiveCluster } from "../rewrite/live-cluster.ts";
+import type { RewriteOptions } from "../rewrite/rewrite.ts";
+import { differingRows } from "./differing-rows.ts";
+import type { Past } from "./past.ts";
+import { type Selection, selectTables } from "./selection.ts";
 
 export interface UndoOptions extends Selection, Rules, RewriteOptions {
   /** The operator knows that no selected machine has moved between regions, even if the region has forgotten moves. */

@@ -35,7 +35,7 @@ import {
   withRestoredState,
 } from "@patina/backup";
 import { latestStampMs, ShutOutWatch, type StartOptions } from "@patina/backup/testing";
-import { lowerFutureTimestamps } from "../procedures/future-timestamps.js";
+import { lowerFutureTimestamps } from "../procedures/future-timestamps.ts";
 
 const HOUR_MS = 3_600_000;
 const [A, B, NEW] = ["a".repeat(32), "b".repeat(32), "c".repeat(32)];

@@ -7,7 +7,7 @@ import { hostId } from "@patina/security";
 import { ACCESS_RECORDS, TOKENS } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, type Member, MINUTE, rowsIn } from "@patina/backup/testing";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 const OTHER = "2".repeat(32);
 const REMEDY = "patina region restore --region iad --from latest --replace";

@@ -8,7 +8,7 @@ import { type Damaged, type Manifest, manifestKey, markMoved, readWaitingReason 
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { prepareDataDir, withRestoredState } from "@patina/backup";
 import { CLUSTER, type Member, MINUTE, prepareOrWait, rowsIn } from "@patina/backup/testing";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 let region: RestorableRegion;
 let member: Member;

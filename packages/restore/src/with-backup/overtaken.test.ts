@@ -2,8 +2,8 @@
 import { CLUSTER, MINUTE } from "@patina/backup/testing";
 import { generationKey, highestRecordedGeneration, openGeneration } from "@patina/checkpoint";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { RestoreCluster } from "../procedures/request.js";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import type { RestoreCluster } from "../procedures/request.ts";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 let region: RestorableRegion;
 let older: string;

@@ -1,6 +1,6 @@
 /** Copying a region from another fleet's store. */
 import { expect, onTestFinished, test } from "vitest";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 test("if the source lacks the region, the error names the regions that it has", async () => {
   const [production, staging] = [new RestorableRegion(), new RestorableRegion()];

@@ -1,7 +1,7 @@
 /** A restore's plan says when recent checkpoints suggest that agents are running, although none responds. */
 import { MINUTE } from "@patina/backup/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { RestorableRegion } from "../testing/restorable-region.js";
+import { RestorableRegion } from "../testing/restorable-region.ts";
 
 test("the warning depends on the agents' newest checkpoint, and not on the restored one", async () => {
   const region = new RestorableRegion();

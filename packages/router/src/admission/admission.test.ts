@@ -2,8 +2,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hlcFromMs } from "@patina/base";
-import { defaultAdmissionConfig, Admission, type KnownRegion, type Publication } from "./admission.js";
-import { heartbeatWrite } from "./index-writes.js";
+import { defaultAdmissionConfig, Admission, type KnownRegion, type Publication } from "./admission.ts";
+import { heartbeatWrite } from "./index-writes.ts";
 
 const WALL = 1_800_000_000_000;
 const config = { ...defaultAdmissionConfig, rowsPerSecond: 10, rowsBurst: 20, rowsMax: 100 };

@@ -8,7 +8,7 @@
  */
 import { type Hlc, hlcFromMs, hlcToMs, type RowWrite, type SqlValue } from "@patina/base";
 import type { Location, PlacementClass } from "@patina/placement";
-import type { KnownRegion } from "./admission.js";
+import type { KnownRegion } from "./admission.ts";
 
 /** The tables of the index, which only publications write. Any other table of the global tier is a user's. */
 export const INDEX_TABLES: readonly string[] = ["placements", "regions"];

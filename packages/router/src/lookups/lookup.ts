@@ -26,7 +26,7 @@ import {
   type RegionLink,
   type RegionPart,
 } from "@patina/view";
-import type { RegionLinks } from "./region-links.js";
+import type { RegionLinks } from "./region-links.ts";
 
 export interface LookupOptions {
   readonly clock: Clock;

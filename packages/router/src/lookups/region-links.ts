@@ -7,10 +7,10 @@
  */
 import { gradeOf, isMapMissingAppsOf, type Location, type RouterView } from "@patina/placement";
 import { type Cancel, type Columns, columnsOf, type RegionLink } from "@patina/view";
-import { createRegionLink, type RegionLinkOptions } from "./create-region-link.js";
-import { HeartbeatWatch } from "./heartbeat-watch.js";
-import { RegionLocations } from "./region-locations.js";
-import { type Unheard, UnheardRegions } from "./unheard-regions.js";
+import { createRegionLink, type RegionLinkOptions } from "./create-region-link.ts";
+import { HeartbeatWatch } from "./heartbeat-watch.ts";
+import { RegionLocations } from "./region-locations.ts";
+import { type Unheard, UnheardRegions } from "./unheard-regions.ts";
 
 /** The index in memory: each app's regions (`fib`), each region's last heartbeat, and whether all of it is loaded. */
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {

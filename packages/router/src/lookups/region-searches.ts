@@ -9,8 +9,8 @@
  */
 import { gradeOf, isMapMissingAppsOf, type RouterConfig, type Switches } from "@patina/placement";
 import type { Clock, RegionLink } from "@patina/view";
-import { CHECK_EVERY_MS, type RegionLinks } from "./region-links.js";
-import type { RegionalSubscriptions } from "./regional-subscriptions.js";
+import { CHECK_EVERY_MS, type RegionLinks } from "./region-links.ts";
+import type { RegionalSubscriptions } from "./regional-subscriptions.ts";
 
 interface SearchOptions {
   readonly clock: Clock;

@@ -5,7 +5,7 @@
  * A worker in iad whose replica is stale reads iad's apps through the router instead, which is called a relay. While
  * any such worker reads an app, the router stays subscribed to that app in iad too.
  */
-import type { RegionLinks } from "./region-links.js";
+import type { RegionLinks } from "./region-links.ts";
 
 export class RegionalSubscriptions {
   /** The apps for which every column is needed. A change takes effect at the app's next `subscribeOnlyIn`. */

@@ -2,9 +2,9 @@
 import { must } from "@patina/base";
 import type { ResolveOptions } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
-import type { Resolved } from "./resolver.js";
-import type { Router } from "./router.js";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
+import type { Resolved } from "./resolver.ts";
+import type { Router } from "./router.ts";
 
 let fleet: SmallFleet;
 let router: Router;

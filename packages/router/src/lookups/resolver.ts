@@ -18,8 +18,8 @@ import {
   type ResolveOptions,
 } from "@patina/placement";
 import type { AppSnapshot, AskResult, RegionPart, View } from "@patina/view";
-import { cachedReport, Lookup, type LookupOptions, outcomeOf, type Report } from "./lookup.js";
-import type { RouterSource } from "./router-source.js";
+import { cachedReport, Lookup, type LookupOptions, outcomeOf, type Report } from "./lookup.ts";
+import type { RouterSource } from "./router-source.ts";
 
 export interface Resolved {
   readonly placement: Placement;

@@ -19,11 +19,11 @@ import {
   type ViewConfig,
   withAddedAge,
 } from "@patina/view";
-import { HeldApps } from "./held-apps.js";
-import type { RegionLinks } from "./region-links.js";
-import { relayedReply, relayedStatus } from "./relay.js";
-import type { RouterSource } from "./router-source.js";
-import { routerStatus } from "./router-status.js";
+import { HeldApps } from "./held-apps.ts";
+import type { RegionLinks } from "./region-links.ts";
+import { relayedReply, relayedStatus } from "./relay.ts";
+import type { RouterSource } from "./router-source.ts";
+import { routerStatus } from "./router-status.ts";
 
 export interface RouterFeedOptions {
   readonly clock: Clock;

@@ -23,10 +23,10 @@ import {
   type ViewConfig,
   type ViewSource,
 } from "@patina/view";
-import { cachedReport, Lookup, type LookupOptions } from "./lookup.js";
-import type { RegionLinks } from "./region-links.js";
-import { RegionSearches } from "./region-searches.js";
-import { RegionalSubscriptions } from "./regional-subscriptions.js";
+import { cachedReport, Lookup, type LookupOptions } from "./lookup.ts";
+import type { RegionLinks } from "./region-links.ts";
+import { RegionSearches } from "./region-searches.ts";
+import { RegionalSubscriptions } from "./regional-subscriptions.ts";
 
 export interface RouterSourceOptions extends LookupOptions {
   readonly viewConfig: ViewConfig;

@@ -4,7 +4,7 @@
  * lists the router's problems, so that a worker can prefer a better router.
  */
 import type { AgentStatus, RegionLink } from "@patina/view";
-import type { RegionLinks } from "./region-links.js";
+import type { RegionLinks } from "./region-links.ts";
 
 /**
  * The greatest lag at which a link counts as fast, as any healthy link to a nearby region does. The status has one

@@ -5,10 +5,10 @@
  */
 import type { Correction } from "@patina/placement";
 import { type Feed, View, type ViewConfig } from "@patina/view";
-import { RegionLinks, type RegionLinksOptions } from "./region-links.js";
-import { Resolver, type ResolverOptions } from "./resolver.js";
-import { RouterFeed } from "./router-feed.js";
-import { RouterSource, type RouterSourceOptions } from "./router-source.js";
+import { RegionLinks, type RegionLinksOptions } from "./region-links.ts";
+import { Resolver, type ResolverOptions } from "./resolver.ts";
+import { RouterFeed } from "./router-feed.ts";
+import { RouterSource, type RouterSourceOptions } from "./router-source.ts";
 
 export interface RouterOptions
   extends RegionLinksOptions, Pick<ResolverOptions, "onAsked">, Pick<RouterSourceOptions, "isLocal"> {

@@ -7,10 +7,10 @@
  */
 import { must } from "@patina/base";
 import type { RegionState, Route } from "@patina/placement";
-import type { RowName } from "./quarantine.js";
-import type { StoredPlacement, StoredRegion } from "./options.js";
-import type { RowClock } from "./row-state.js";
-import { type Validated, validatePlacement, validateRegion } from "./rows.js";
+import type { RowName } from "./quarantine.ts";
+import type { StoredPlacement, StoredRegion } from "./options.ts";
+import type { RowClock } from "./row-state.ts";
+import { type Validated, validatePlacement, validateRegion } from "./rows.ts";
 
 /** A row's identity, with the result of its validation. */
 export interface CheckedRow<T> extends RowName, RowClock {

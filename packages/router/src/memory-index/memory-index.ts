@@ -9,12 +9,12 @@
  */
 import { type ChangedRow, must } from "@patina/base";
 import { Fib, type RegionState, type Route } from "@patina/placement";
-import { checkedByApp, type CheckedRow, checkPlacement, checkRegion } from "./checked-row.js";
-import { DeletedAppSearch } from "./deleted-apps.js";
-import { idOf, type Quarantine, type RowName } from "./quarantine.js";
-import type { MemoryIndexOptions } from "./options.js";
-import { RowFilter } from "./row-filter.js";
-import { appsOfEntry, batchJournalEntryOf, keyAndTimestampOf as journalEntryOf } from "./row-state.js";
+import { checkedByApp, type CheckedRow, checkPlacement, checkRegion } from "./checked-row.ts";
+import { DeletedAppSearch } from "./deleted-apps.ts";
+import { idOf, type Quarantine, type RowName } from "./quarantine.ts";
+import type { MemoryIndexOptions } from "./options.ts";
+import { RowFilter } from "./row-filter.ts";
+import { appsOfEntry, batchJournalEntryOf, keyAndTimestampOf as journalEntryOf } from "./row-state.ts";
 
 /** The most apps that one step of a load reads, and so holds in memory in addition to the map. */
 const LOAD_APPS = 500;

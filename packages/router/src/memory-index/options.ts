@@ -6,8 +6,8 @@
  * being applied, so that a row which has crashed the process can be found after the restart.
  */
 import type { SqlValue } from "@patina/base";
-import type { Quarantine, QuarantinedRow } from "./quarantine.js";
-import type { PlacementRow, RegionRow } from "./rows.js";
+import type { Quarantine, QuarantinedRow } from "./quarantine.ts";
+import type { PlacementRow, RegionRow } from "./rows.ts";
 import type { Switches } from "@patina/placement";
 
 /** A row such as "iad runs shop", not yet validated. iad sets its timestamp. `origin` is the database that wrote it. */

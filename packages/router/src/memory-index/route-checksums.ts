@@ -8,8 +8,8 @@
  */
 import { partOf as hashBucketOf } from "@patina/base";
 import { type Fib, REGION_NAME, type RegionState, type Route } from "@patina/placement";
-import type { Quarantine, RowName } from "./quarantine.js";
-import type { Validated } from "./rows.js";
+import type { Quarantine, RowName } from "./quarantine.ts";
+import type { Validated } from "./rows.ts";
 
 export class RouteChecksums {
   readonly #fib: Fib;

@@ -9,11 +9,11 @@
  * checksums of the map. A checksum that may be wrong is therefore withheld, and iad reads the stored rows instead.
  */
 import { type Fib, type RegionState, type Route, type Switches, whySwitchedOff } from "@patina/placement";
-import type { CheckedRow } from "./checked-row.js";
-import type { Quarantine } from "./quarantine.js";
-import type { MemoryIndexOptions } from "./options.js";
-import { hasSameChecksum, RouteChecksums } from "./route-checksums.js";
-import { keyAndTimestampOf } from "./row-state.js";
+import type { CheckedRow } from "./checked-row.ts";
+import type { Quarantine } from "./quarantine.ts";
+import type { MemoryIndexOptions } from "./options.ts";
+import { hasSameChecksum, RouteChecksums } from "./route-checksums.ts";
+import { keyAndTimestampOf } from "./row-state.ts";
 
 type RowContent = Route | RegionState;
 

@@ -9,7 +9,7 @@
  * A region's heartbeat row is in another table, and has null as its app.
  */
 import type { SqlValue } from "@patina/base";
-import type { RowName } from "./quarantine.js";
+import type { RowName } from "./quarantine.ts";
 
 export interface RowClock {
   readonly epoch: SqlValue;

@@ -2,7 +2,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { SqlValue } from "@patina/base";
-import { validatePlacement, validateRegion, type PlacementRow, type RegionRow } from "./rows.js";
+import { validatePlacement, validateRegion, type PlacementRow, type RegionRow } from "./rows.ts";
 
 const placement: PlacementRow = { app: "web", region: "iad", class: "serving", epoch: 3n, hlc: 7n };
 const region: RegionRow = {

@@ -30,8 +30,8 @@ import {
   WorkerSource,
 } from "@patina/view";
 import { VirtualClock } from "@patina/view/testing";
-import type { RouterMap } from "../lookups/region-links.js";
-import { type Router, startRouter } from "../lookups/router.js";
+import type { RouterMap } from "../lookups/region-links.ts";
+import { type Router, startRouter } from "../lookups/router.ts";
 
 /** A process that serves links. */
 export interface Served {

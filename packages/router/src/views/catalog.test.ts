@@ -2,7 +2,7 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Catalog } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
-import { SmallFleet } from "../testing/small-fleet.js";
+import { SmallFleet } from "../testing/small-fleet.ts";
 
 const KEEP_MS = 20_000;
 let fleet: SmallFleet;

@@ -4,7 +4,7 @@ import { sized } from "@patina/base/testing";
 import type { InstanceRow } from "@patina/placement";
 import type { DetailLevel, View } from "@patina/view";
 import { expect, test } from "vitest";
-import { machinesOf, SmallFleet } from "../testing/small-fleet.js";
+import { machinesOf, SmallFleet } from "../testing/small-fleet.ts";
 
 const APPS = ["a", "b", "__proto__"];
 const PROCESSES = ["syd-1", "syd-2", "syd-3", "router-1", "router-2"];

@@ -4,8 +4,8 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { InstanceRow } from "@patina/placement";
 import { type AppSnapshot, Catalog, type View } from "@patina/view";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Router } from "../lookups/router.js";
-import { idsOf, machinesOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { Router } from "../lookups/router.ts";
+import { idsOf, machinesOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 /** 250 ms away, at 10 Mbit/s. */
 const FAR = { delayMs: 240, charsPerMs: 1250 };

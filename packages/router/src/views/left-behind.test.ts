@@ -2,7 +2,7 @@
 import { must } from "@patina/base";
 import { defaultLinkConfig, defaultViewConfig, type View } from "@patina/view";
 import { beforeEach, describe, expect, test } from "vitest";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 const BORROWED_MS = defaultViewConfig.borrowAfterMs + 1500;
 const REDIALED_MS = defaultLinkConfig.redialMaxMs + 1500;

@@ -2,9 +2,9 @@
 import { must } from "@patina/base";
 import { defaultLinkConfig, type View } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
-import type { Resolved } from "../lookups/resolver.js";
-import type { Router } from "../lookups/router.js";
-import { idsOf, listed, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { Resolved } from "../lookups/resolver.ts";
+import type { Router } from "../lookups/router.ts";
+import { idsOf, listed, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 let fleet: SmallFleet;
 let agents: RegionAgent[];

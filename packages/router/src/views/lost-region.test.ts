@@ -2,8 +2,8 @@
 import { must } from "@patina/base";
 import type { AppSnapshot, View } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
-import type { Router } from "../lookups/router.js";
-import { listed, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { Router } from "../lookups/router.ts";
+import { listed, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 const LONGITUDES = { fra: 0, iad: 40, syd: 140 };
 const LIVE = ["i passing", "s passing"];

@@ -1,7 +1,7 @@
 /** Workers share a router's room, and no refusal outlasts its cause. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import { idsOf, SmallFleet } from "../testing/small-fleet.js";
+import { idsOf, SmallFleet } from "../testing/small-fleet.ts";
 
 let fleet: SmallFleet;
 

@@ -2,8 +2,8 @@
 import { must } from "@patina/base";
 import type { View } from "@patina/view";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Router } from "../lookups/router.js";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { Router } from "../lookups/router.ts";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 let fleet: SmallFleet;
 let router: Router;

@@ -2,8 +2,8 @@
 import { must } from "@patina/base";
 import { Fib, type RegionState } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
-import type { Router } from "../lookups/router.js";
-import { idsOf, SmallFleet } from "../testing/small-fleet.js";
+import type { Router } from "../lookups/router.ts";
+import { idsOf, SmallFleet } from "../testing/small-fleet.ts";
 
 const STOPPED = [{ id: "old", state: "stopped", address: "10.0.0.1:80" }];
 

@@ -2,7 +2,7 @@
 import { must } from "@patina/base";
 import { defaultViewConfig, type View } from "@patina/view";
 import { beforeEach, describe, expect, test } from "vitest";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 const BORROWED_MS = defaultViewConfig.borrowAfterMs + 1500;
 const OLD = { generation: 1, class: "serving", machines: [{ id: "old", address: "10.0.0.1:80" }] } as const;

@@ -4,7 +4,7 @@ import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/end
 import type { InstanceRow } from "@patina/placement";
 import { defaultViewConfig, type RegionPart, type View, withLocalCorrections } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 const { borrowAfterMs, borrowedKeepMs } = defaultViewConfig;
 const BORROWED_MS = borrowAfterMs + 1500;

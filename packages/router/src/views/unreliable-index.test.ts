@@ -3,8 +3,8 @@ import { must } from "@patina/base";
 import { defaultRouterConfig } from "@patina/placement";
 import type { View } from "@patina/view";
 import { beforeEach, expect, test } from "vitest";
-import type { Router } from "../lookups/router.js";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { Router } from "../lookups/router.ts";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.ts";
 
 const LIMITS = { searchedRegionsMax: 2, searchedAppsMax: 30, searchesPerSecond: 20 };
 const { freshMs, searchKeepMs } = defaultRouterConfig;

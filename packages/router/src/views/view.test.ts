@@ -1,6 +1,6 @@
 /** What views follow and drop, and what a worker answers without routers. */
 import { beforeEach, expect, test } from "vitest";
-import { listed, idsOf, SmallFleet } from "../testing/small-fleet.js";
+import { listed, idsOf, SmallFleet } from "../testing/small-fleet.ts";
 
 const HOUR_MS = 3_600_000;
 let fleet: SmallFleet;

@@ -17,8 +17,8 @@ import {
   sharedNameOf,
   signerUri,
   signersAuthorityUri,
-} from "./member-name.js";
-import { parseCertificate } from "./parse-certificate.js";
+} from "./member-name.ts";
+import { parseCertificate } from "./parse-certificate.ts";
 
 /** A certificate and its private key, as PEM. */
 export interface KeyPair {

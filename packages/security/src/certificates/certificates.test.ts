@@ -1,10 +1,10 @@
 /** Certificates: which names are valid, and which files do not belong together. */
 import { KeyObject, webcrypto, X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { issueCertificate, openAuthority } from "./authority.js";
-import { expiryOf, parseCredentials } from "./credentials.js";
-import { authorityClusterOf, hostNamesOf, memberNameOf, sharedNameOf } from "./member-name.js";
+import { HOUR_MS, Issuer } from "../testing/issuer.ts";
+import { issueCertificate, openAuthority } from "./authority.ts";
+import { expiryOf, parseCredentials } from "./credentials.ts";
+import { authorityClusterOf, hostNamesOf, memberNameOf, sharedNameOf } from "./member-name.ts";
 
 const NOW = 1_800_000_000_000;
 const NODE = "0a".repeat(16);

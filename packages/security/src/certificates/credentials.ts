@@ -5,8 +5,8 @@
  */
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
-import { isSignersAuthority, type MemberName, memberNameOf } from "./member-name.js";
-import { parseCertificate } from "./parse-certificate.js";
+import { isSignersAuthority, type MemberName, memberNameOf } from "./member-name.ts";
+import { parseCertificate } from "./parse-certificate.ts";
 
 /**
  * The contents of the three PEM files. `ca` may hold several CAs, such as the old and the new one during a rotation.

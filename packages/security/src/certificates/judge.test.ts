@@ -1,9 +1,9 @@
 /** The purposes for which each kind of certificate is accepted. */
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { type Authority, issueCertificate, type KeyPair } from "./authority.js";
-import { judgeCertificate, ParsedCertificate } from "./judge.js";
+import { HOUR_MS, Issuer } from "../testing/issuer.ts";
+import { type Authority, issueCertificate, type KeyPair } from "./authority.ts";
+import { judgeCertificate, ParsedCertificate } from "./judge.ts";
 
 const NOW = 1_800_000_000_000;
 const node = "0a".repeat(16);

@@ -8,7 +8,7 @@
  */
 import { type KeyObject, X509Certificate } from "node:crypto";
 import type { NodeId } from "@patina/base";
-import { certificateId, hostId } from "./credential-ids.js";
+import { certificateId, hostId } from "./credential-ids.ts";
 import {
   authorityClusterOf,
   clientNameOf,
@@ -18,7 +18,7 @@ import {
   memberNameOf,
   memberUri,
   type Role,
-} from "./member-name.js";
+} from "./member-name.ts";
 
 /** The purposes for which a certificate must name a member or a client. */
 type OwnerPurpose =

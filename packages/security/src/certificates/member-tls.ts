@@ -13,9 +13,9 @@ import type { Duplex } from "node:stream";
 import { connect, createSecureContext, type SecureContext, type SecureContextOptions, TLSSocket } from "node:tls";
 import { must, type NodeId } from "@patina/base";
 import { hostNow } from "@patina/system";
-import { hostId } from "./credential-ids.js";
-import { authoritiesIn, type Credentials } from "./credentials.js";
-import { judgeCertificate, ParsedCertificate, type Refusal } from "./judge.js";
+import { hostId } from "./credential-ids.ts";
+import { authoritiesIn, type Credentials } from "./credentials.ts";
+import { judgeCertificate, ParsedCertificate, type Refusal } from "./judge.ts";
 
 /** The reasons for rejecting a stream. */
 export type StreamRefusal =

@@ -2,10 +2,10 @@
 import { X509Certificate } from "node:crypto";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { readEnrolmentRequest, signEnrolmentRequest } from "../enrolment/enrolment-request.js";
-import { signRequest, verifyRequest } from "../requests/signed-request.js";
-import { Issuer } from "../testing/issuer.js";
-import { parseCredentials } from "./credentials.js";
+import { readEnrolmentRequest, signEnrolmentRequest } from "../enrolment/enrolment-request.ts";
+import { signRequest, verifyRequest } from "../requests/signed-request.ts";
+import { Issuer } from "../testing/issuer.ts";
+import { parseCredentials } from "./credentials.ts";
 
 const NOW = 1_800_000_000_000;
 const issuer = new Issuer(NOW);

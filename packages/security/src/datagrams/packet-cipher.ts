@@ -8,7 +8,7 @@
  */
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
 import { ByteWriter, type ClusterId, type NodeId } from "@patina/base";
-import { HEADER_BYTES, TAG_BYTES } from "./packet.js";
+import { HEADER_BYTES, TAG_BYTES } from "./packet.ts";
 
 export function deriveSenderKey(clusterKey: Uint8Array, cluster: ClusterId, node: NodeId, boot: number): KeyObject {
   const { name, generation } = cluster;

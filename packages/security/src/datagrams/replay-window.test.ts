@@ -1,7 +1,7 @@
 /** Compares the replay window with a simple model: the set of all counters seen. */
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { REPLAY_WINDOW, ReplayWindow } from "./replay-window.js";
+import { REPLAY_WINDOW, ReplayWindow } from "./replay-window.ts";
 
 describe("a replay window", () => {
   test("accepts each counter once, in any order, and none that is too old", async () => {

@@ -3,10 +3,10 @@ import { createHash } from "node:crypto";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { installKey, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "../keyring/keyring.js";
-import { PACKET_BYTES_MAX, SEAL_BYTES } from "./packet.js";
-import { REPLAY_WINDOW } from "./replay-window.js";
-import { type OpenResult, Sealer, type SealerOptions } from "./sealer.js";
+import { installKey, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "../keyring/keyring.ts";
+import { PACKET_BYTES_MAX, SEAL_BYTES } from "./packet.ts";
+import { REPLAY_WINDOW } from "./replay-window.ts";
+import { type OpenResult, Sealer, type SealerOptions } from "./sealer.ts";
 
 const NOW = 1_700_000_000_000;
 const cluster = { name: "iad", generation: 3 };

@@ -14,10 +14,10 @@
  */
 import type { KeyObject } from "node:crypto";
 import { assert, type ClusterId, clusterTag, must, type NodeId } from "@patina/base";
-import { acceptedKey, type Keyring } from "../keyring/keyring.js";
-import { decodePacketHeader, encodePacketHeader, PACKET_BYTES_MAX, type PacketHeader, SEAL_BYTES } from "./packet.js";
-import { type Sender, Senders } from "./senders.js";
-import { decrypt, deriveSenderKey, encrypt } from "./packet-cipher.js";
+import { acceptedKey, type Keyring } from "../keyring/keyring.ts";
+import { decodePacketHeader, encodePacketHeader, PACKET_BYTES_MAX, type PacketHeader, SEAL_BYTES } from "./packet.ts";
+import { type Sender, Senders } from "./senders.ts";
+import { decrypt, deriveSenderKey, encrypt } from "./packet-cipher.ts";
 
 /** Plain data, so that it can be passed to another thread. */
 export interface SealerOptions {

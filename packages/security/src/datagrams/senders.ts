@@ -5,7 +5,7 @@
  */
 import type { KeyObject } from "node:crypto";
 import type { NodeId } from "@patina/base";
-import { ReplayWindow } from "./replay-window.js";
+import { ReplayWindow } from "./replay-window.ts";
 
 export interface Sender {
   /** Identifies the latest start of the sender's process. */

@@ -6,8 +6,8 @@
 import { createHash, type KeyObject } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
 import { z } from "zod";
-import { canonicalHost, MACHINE_NAME } from "./host-names.js";
-import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.js";
+import { canonicalHost, MACHINE_NAME } from "./host-names.ts";
+import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.ts";
 
 const TYPE = "patina-enrol";
 

@@ -3,11 +3,11 @@ import { asAppError } from "@patina/base";
 import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { createMemberKey } from "../certificates/authority.js";
-import { Issuer } from "../testing/issuer.js";
-import { readEnrolmentRequest, signEnrolmentRequest } from "./enrolment-request.js";
-import { canonicalHost, isInNetwork, isNetwork } from "./host-names.js";
-import { readJoinToken, signJoinToken } from "./join-token.js";
+import { createMemberKey } from "../certificates/authority.ts";
+import { Issuer } from "../testing/issuer.ts";
+import { readEnrolmentRequest, signEnrolmentRequest } from "./enrolment-request.ts";
+import { canonicalHost, isInNetwork, isNetwork } from "./host-names.ts";
+import { readJoinToken, signJoinToken } from "./join-token.ts";
 
 const grant = { id: "0123456789abcdef", expiresMs: 5000, networks: ["10.1.0.0/16"] };
 const token = await signJoinToken(await new Issuer(0).authority("iad"), grant);

@@ -6,9 +6,9 @@
 import type { KeyObject } from "node:crypto";
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import type { Authority } from "../certificates/authority.js";
-import { isNetwork } from "./host-names.js";
-import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.js";
+import type { Authority } from "../certificates/authority.ts";
+import { isNetwork } from "./host-names.ts";
+import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.ts";
 
 const PREFIX = "patina_join_";
 const FORM = new RegExp(`^${PREFIX}([0-9a-f]{16})_(\\S+)$`);

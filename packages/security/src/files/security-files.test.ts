@@ -3,10 +3,10 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { newKeyring } from "../keyring/keyring.js";
-import { formatKeyring } from "../keyring/keyring-text.js";
-import { Issuer } from "../testing/issuer.js";
-import { readSecurity, type SecurityPaths } from "./security-files.js";
+import { newKeyring } from "../keyring/keyring.ts";
+import { formatKeyring } from "../keyring/keyring-text.ts";
+import { Issuer } from "../testing/issuer.ts";
+import { readSecurity, type SecurityPaths } from "./security-files.ts";
 
 const issuer = new Issuer(1_800_000_000_000);
 const authority = await issuer.authority("iad");

@@ -6,10 +6,10 @@
 import { readFile, stat } from "node:fs/promises";
 import { AppError, messageOf } from "@patina/base";
 import { decodePem, fileFingerprint } from "@patina/system";
-import { type Credentials, parseCredentials } from "../certificates/credentials.js";
-import type { Role } from "../certificates/member-name.js";
-import type { Keyring } from "../keyring/keyring.js";
-import { parseKeyring } from "../keyring/keyring-text.js";
+import { type Credentials, parseCredentials } from "../certificates/credentials.ts";
+import type { Role } from "../certificates/member-name.ts";
+import type { Keyring } from "../keyring/keyring.ts";
+import { parseKeyring } from "../keyring/keyring-text.ts";
 
 export interface SecurityPaths {
   readonly ca: string;

@@ -5,7 +5,7 @@
 import { AppError } from "@patina/base";
 import { parseJsonText } from "@patina/system";
 import { z } from "zod";
-import { KEY_BYTES, type Keyring, KEYS_MAX, lastEpoch, newestEpoch } from "./keyring.js";
+import { KEY_BYTES, type Keyring, KEYS_MAX, lastEpoch, newestEpoch } from "./keyring.ts";
 
 const EPOCH_MAX = 2 ** 32 - 1;
 

@@ -1,7 +1,7 @@
 /** The file format of a keyring, and the order of the steps of a rotation. */
 import { describe, expect, test } from "vitest";
-import { installKey, isEarlierRing, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "./keyring.js";
-import { formatKeyring, parseKeyring } from "./keyring-text.js";
+import { installKey, isEarlierRing, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "./keyring.ts";
+import { formatKeyring, parseKeyring } from "./keyring-text.ts";
 
 const [one, two] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
 const text = (change: (ring: { primary: unknown; keys: Record<string, unknown>[] }) => void): string => {

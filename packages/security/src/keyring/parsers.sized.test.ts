@@ -1,8 +1,8 @@
 /** The parsers of key files survive any input. */
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { formatKeyring, parseKeyring } from "./keyring-text.js";
-import { newKeyring } from "./keyring.js";
+import { formatKeyring, parseKeyring } from "./keyring-text.ts";
+import { newKeyring } from "./keyring.ts";
 
 const PARSERS: readonly Parser[] = [
   {

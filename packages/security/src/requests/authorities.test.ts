@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Issuer } from "../testing/issuer.js";
-import { readAuthorities } from "./authorities.js";
+import { Issuer } from "../testing/issuer.ts";
+import { readAuthorities } from "./authorities.ts";
 
 const issuer = new Issuer(1_800_000_000_000);
 const [iad, fra, next] = [await issuer.authority("iad"), await issuer.authority("fra"), await issuer.authority("fra")];

@@ -11,8 +11,8 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { decodePem } from "@patina/system";
-import { authorityClusterOf } from "../certificates/member-name.js";
-import { parseCertificate } from "../certificates/parse-certificate.js";
+import { authorityClusterOf } from "../certificates/member-name.ts";
+import { parseCertificate } from "../certificates/parse-certificate.ts";
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const BLOCK_START = /-----BEGIN /g;

@@ -5,13 +5,13 @@
  */
 import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 import { messageOf } from "@patina/base";
-import type { KeyPair } from "../certificates/authority.js";
+import type { KeyPair } from "../certificates/authority.ts";
 import {
   type AuthoritiesOf,
   type CertificateOwner,
   judgeCertificate,
   ParsedCertificate,
-} from "../certificates/judge.js";
+} from "../certificates/judge.ts";
 
 /** The properties of a token that the signature covers. */
 export interface GrantedToken {

@@ -1,11 +1,11 @@
 /** Every reason for rejecting a certificate, a signed request or an operator's signature on a token. */
 import { X509Certificate } from "node:crypto";
 import { expect, test } from "vitest";
-import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { extensionOf, verifyGrant, signGrant } from "./grant.js";
-import { judgeCertificate, ParsedCertificate } from "../certificates/judge.js";
-import { signIdentity } from "./identity.js";
-import { signRequest, verifyRequest } from "./signed-request.js";
+import { HOUR_MS, Issuer } from "../testing/issuer.ts";
+import { extensionOf, verifyGrant, signGrant } from "./grant.ts";
+import { judgeCertificate, ParsedCertificate } from "../certificates/judge.ts";
+import { signIdentity } from "./identity.ts";
+import { signRequest, verifyRequest } from "./signed-request.ts";
 
 const NOW = 1_800_000_000_000;
 const node = "0a".repeat(16);

@@ -11,9 +11,9 @@ import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { CompactSign } from "jose/jws/compact/sign";
 import { compactVerify } from "jose/jws/compact/verify";
 import { messageOf } from "@patina/base";
-import type { Credentials } from "../certificates/credentials.js";
-import { ParsedCertificate } from "../certificates/judge.js";
-import { leafOf, SCHEME } from "./signed-request.js";
+import type { Credentials } from "../certificates/credentials.ts";
+import { ParsedCertificate } from "../certificates/judge.ts";
+import { leafOf, SCHEME } from "./signed-request.ts";
 
 const ALGORITHM = "ES256";
 const TYPE = "patina-identity";

@@ -1,8 +1,8 @@
 /** Only the members of a region can sign requests for it. */
 import { X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { type SignedRequest, signRequest, verifyRequest } from "./signed-request.js";
+import { HOUR_MS, Issuer } from "../testing/issuer.ts";
+import { type SignedRequest, signRequest, verifyRequest } from "./signed-request.ts";
 
 const NOW = 1_800_000_000_000;
 const NODE = "0a".repeat(16);

@@ -12,8 +12,8 @@ import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { CompactSign } from "jose/jws/compact/sign";
 import { compactVerify } from "jose/jws/compact/verify";
 import { messageOf, must, type NodeId } from "@patina/base";
-import type { Credentials } from "../certificates/credentials.js";
-import { type CertificateTrust, judgeCertificate, ParsedCertificate, type Refusal } from "../certificates/judge.js";
+import type { Credentials } from "../certificates/credentials.ts";
+import { type CertificateTrust, judgeCertificate, ParsedCertificate, type Refusal } from "../certificates/judge.ts";
 
 export interface SignedRequest {
   readonly method: string;

@@ -1,6 +1,6 @@
 /** The time in signed requests. */
 import { expect, test } from "vitest";
-import { LEAD_MAX_MS, SigningClock } from "./signing-clock.js";
+import { LEAD_MAX_MS, SigningClock } from "./signing-clock.ts";
 
 const WALL = 1_800_000_000_000;
 

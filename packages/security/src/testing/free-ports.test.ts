@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { freePorts } from "./free-ports.js";
+import { freePorts } from "./free-ports.ts";
 
 test("neighbouring ports are given out once, however many callers ask at the same time", async () => {
   const firsts = await Promise.all([1, 40, 40, 40, 250, 1].map(freePorts));

@@ -5,9 +5,9 @@ import {
   issueCertificate,
   issueClientCertificate,
   type KeyPair,
-} from "../certificates/authority.js";
-import { type Credentials, parseCredentials } from "../certificates/credentials.js";
-import type { Role } from "../certificates/member-name.js";
+} from "../certificates/authority.ts";
+import { type Credentials, parseCredentials } from "../certificates/credentials.ts";
+import type { Role } from "../certificates/member-name.ts";
 
 export const HOUR_MS = 3_600_000;
 

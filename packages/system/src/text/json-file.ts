@@ -4,7 +4,7 @@
  */
 import { AppError, type ErrorCode, type TextPosition, textPositionOf, quoted } from "@patina/base";
 import { printParseErrorCode, visit } from "jsonc-parser";
-import { inFile, readTextFile, type TextOptions } from "./text-file.js";
+import { inFile, readTextFile, type TextOptions } from "./text-file.ts";
 
 export interface JsonMistake extends TextPosition {
   readonly reason: string;

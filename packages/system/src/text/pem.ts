@@ -3,7 +3,7 @@
  * with a passphrase, the error includes the command that converts it.
  */
 import { AppError, textPositionOf } from "@patina/base";
-import { decodeText, inFile } from "./text-file.js";
+import { decodeText, inFile } from "./text-file.ts";
 
 const UNUSABLE: readonly (readonly [sign: RegExp, what: string, command: string])[] = [
   [

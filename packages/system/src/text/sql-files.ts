@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, textPositionOf } from "@patina/base";
-import { decodeText, inFile, readBytes, type TextOptions } from "./text-file.js";
+import { decodeText, inFile, readBytes, type TextOptions } from "./text-file.ts";
 
 /** A file can be larger than its text in UTF-8, because of UTF-16, byte order marks and doubled line endings. */
 const FILE_BYTES_PER_TEXT_BYTE_MAX = 4;

@@ -8,11 +8,11 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { AppError, messageOf } from "@patina/base";
 import { expect, onTestFinished, test } from "vitest";
-import { parseJsonText } from "./json-file.js";
-import { decodePem } from "./pem.js";
-import { readSqlFiles } from "./sql-files.js";
-import { decodeText } from "./text-file.js";
-import { openText } from "./text-stream.js";
+import { parseJsonText } from "./json-file.ts";
+import { decodePem } from "./pem.ts";
+import { readSqlFiles } from "./sql-files.ts";
+import { decodeText } from "./text-file.ts";
+import { openText } from "./text-stream.ts";
 
 const code = "config-invalid";
 const TEXT = 'worker = "Zürich 東京 😀"\nport = 1\n'.repeat(3);

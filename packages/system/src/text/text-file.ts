@@ -6,8 +6,8 @@
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { AppError, type ErrorCode, messageOf, textPositionOf } from "@patina/base";
-import { encodingOf } from "./encoding.js";
-import { readAtMost } from "./read-at-most.js";
+import { encodingOf } from "./encoding.ts";
+import { readAtMost } from "./read-at-most.ts";
 
 export interface TextOptions {
   /** The code of any error that is thrown. */

@@ -5,7 +5,7 @@
  */
 import { TextDecoder } from "node:util";
 import { AppError } from "@patina/base";
-import { encodingOf, START_BYTES } from "./encoding.js";
+import { encodingOf, START_BYTES } from "./encoding.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;
 

@@ -5,8 +5,8 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { Worker } from "node:worker_threads";
-import { everySeconds } from "../repeat.js";
-import type { ThreadReply } from "./reply.js";
+import { everySeconds } from "../repeat.ts";
+import type { ThreadReply } from "./reply.ts";
 
 type ChildOutcome =
   | { readonly kind: "replied"; readonly reply: ThreadReply }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { OneShotProcess, REQUESTS_WAITING_MAX } from "./one-shot-process.js";
+import { OneShotProcess, REQUESTS_WAITING_MAX } from "./one-shot-process.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-one-shot-"));
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -6,11 +6,11 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError } from "@patina/base";
 import pLimit from "p-limit";
-import { raiseConnectAttemptTimeout } from "../connect-timeout.js";
-import { startHeartbeats, superviseChild } from "./child-supervision.js";
-import { becomeExpendable } from "./expendable.js";
-import { errorOf, replyTo, stoppingError, workFailed } from "./reply.js";
-import { lowerHelperThreadPriority, lowerThreadPriority } from "./thread-priority.js";
+import { raiseConnectAttemptTimeout } from "../connect-timeout.ts";
+import { startHeartbeats, superviseChild } from "./child-supervision.ts";
+import { becomeExpendable } from "./expendable.ts";
+import { errorOf, replyTo, stoppingError, workFailed } from "./reply.ts";
+import { lowerHelperThreadPriority, lowerThreadPriority } from "./thread-priority.ts";
 
 /** The length of the queue. Further requests are rejected, because they would wait too long. */
 export const REQUESTS_WAITING_MAX = 8;

@@ -4,8 +4,8 @@
  */
 import { parentPort } from "node:worker_threads";
 import { must } from "@patina/base";
-import { raiseConnectAttemptTimeout } from "../connect-timeout.js";
-import { replyTo } from "./reply.js";
+import { raiseConnectAttemptTimeout } from "../connect-timeout.ts";
+import { replyTo } from "./reply.ts";
 
 /** Starts handling the parent thread's requests with `perform`. */
 export function serveRequests<Request>(perform: (request: Request) => unknown): void {

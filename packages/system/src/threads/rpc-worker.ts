@@ -5,7 +5,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { type AppError, messageOf } from "@patina/base";
-import { errorOf, stoppingError, type ThreadReply, workFailed } from "./reply.js";
+import { errorOf, stoppingError, type ThreadReply, workFailed } from "./reply.ts";
 
 interface Waiting {
   readonly resolve: (result: unknown) => void;

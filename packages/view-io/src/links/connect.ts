@@ -8,8 +8,8 @@ import { socketOptions } from "@patina/api";
 import { messageOf } from "@patina/base";
 import type { AnyPart, Channel, ChannelEvents, Connect, WireReply, LinkRequest, RegionPart } from "@patina/view";
 import { WebSocket } from "ws";
-import { Frames } from "./frames.js";
-import { LINK_PATH } from "./link-socket.js";
+import { Frames } from "./frames.ts";
+import { LINK_PATH } from "./link-socket.ts";
 
 /** A larger message closes the link. */
 const MESSAGE_BYTES_MAX = 256 << 20;

@@ -19,11 +19,11 @@ import {
 import { Hono } from "hono";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { snapshotWhenLoaded } from "../settled.js";
-import { systemClock as clock } from "../system-clock.js";
-import { serveRegion } from "../testing/served-region.js";
-import { connectToRegions, connectToRouters } from "./connect.js";
-import { LINK_PATH, linkSocket } from "./link-socket.js";
+import { snapshotWhenLoaded } from "../settled.ts";
+import { systemClock as clock } from "../system-clock.ts";
+import { serveRegion } from "../testing/served-region.ts";
+import { connectToRegions, connectToRouters } from "./connect.ts";
+import { LINK_PATH, linkSocket } from "./link-socket.ts";
 
 const SOON = { timeout: 20_000 };
 const REFUSAL = "it answered 429: 1 WebSockets are open at this agent";

@@ -6,8 +6,8 @@
 import type { ApiSocket, SocketHandler } from "@patina/api";
 import { monotonicMs } from "@patina/system";
 import type { Feed, FeedReader } from "@patina/view";
-import { Frames } from "./frames.js";
-import { parseLinkRequest } from "./requests.js";
+import { Frames } from "./frames.ts";
+import { parseLinkRequest } from "./requests.ts";
 
 export const LINK_PATH = "/v1/link";
 /** Agents of other clusters ("guests") may connect, because links run between regions and the global tier. */

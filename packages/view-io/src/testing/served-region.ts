@@ -5,9 +5,9 @@ import { type Router, startRouter } from "@patina/router";
 import { systemNow } from "@patina/system";
 import { type AppReply, defaultLinkConfig, defaultViewConfig, Feed, type RegionPart } from "@patina/view";
 import { Hono } from "hono";
-import { connectToRegions } from "../links/connect.js";
-import { LINK_PATH, linkSocket } from "../links/link-socket.js";
-import { systemClock as clock } from "../system-clock.js";
+import { connectToRegions } from "../links/connect.ts";
+import { LINK_PATH, linkSocket } from "../links/link-socket.ts";
+import { systemClock as clock } from "../system-clock.ts";
 
 export interface ServedRegion {
   readonly router: Router;

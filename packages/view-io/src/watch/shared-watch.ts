@@ -7,8 +7,8 @@
  */
 import { regionsInScope, type Viewpoint } from "@patina/placement";
 import { withAddedAge, type AppSnapshot, AppWatch, defaultWatchConfig } from "@patina/view";
-import type { WatchQuestion } from "../list-question.js";
-import type { OpenWatcher } from "./watcher.js";
+import type { WatchQuestion } from "../list-question.ts";
+import type { OpenWatcher } from "./watcher.ts";
 
 export class SharedWatch {
   readonly history: AppWatch;

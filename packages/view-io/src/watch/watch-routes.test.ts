@@ -3,9 +3,9 @@ import { must } from "@patina/base";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Hono } from "hono";
 import { expect, onTestFinished, test } from "vitest";
-import { serveRegion } from "../testing/served-region.js";
-import { streamWatch } from "./watch-routes.js";
-import { Watches } from "./watches.js";
+import { serveRegion } from "../testing/served-region.ts";
+import { streamWatch } from "./watch-routes.ts";
+import { Watches } from "./watches.ts";
 
 test("a quiet watch shows that it is alive, and its next line is still JSON", async () => {
   const region = await serveRegion();

@@ -11,8 +11,8 @@ import { monotonicMs } from "@patina/system";
 import type { WatchLine } from "@patina/view";
 import type { Context } from "hono";
 import { stream } from "hono/streaming";
-import { parseWatchQuestion } from "../list-question.js";
-import type { Watches } from "./watches.js";
+import { parseWatchQuestion } from "../list-question.ts";
+import type { Watches } from "./watches.ts";
 
 /** The default keep-alive is a space, which JSON parsers ignore before the next line. */
 const KEEP_ALIVE_MS = 4000;

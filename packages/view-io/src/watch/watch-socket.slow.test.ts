@@ -5,9 +5,9 @@ import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import { type ServedRegion, serveRegion } from "../testing/served-region.js";
-import { defaultWatchLimits, Watches } from "./watches.js";
-import { watchSocket } from "./watch-socket.js";
+import { type ServedRegion, serveRegion } from "../testing/served-region.ts";
+import { defaultWatchLimits, Watches } from "./watches.ts";
+import { watchSocket } from "./watch-socket.ts";
 
 let region: ServedRegion;
 let watches: Watches;

@@ -7,9 +7,9 @@ import { type ApiSocket, assertMayAccessApp, type Caller, problemOf, type Socket
 import { asAppError, AppError } from "@patina/base";
 import type { WatchLine } from "@patina/view";
 import { z } from "zod";
-import { parseWatchQuestion } from "../list-question.js";
-import type { Watcher } from "./watcher.js";
-import type { Watches } from "./watches.js";
+import { parseWatchQuestion } from "../list-question.ts";
+import type { Watcher } from "./watcher.ts";
+import type { Watches } from "./watches.ts";
 
 /** The most apps that one socket may watch. */
 const APPS_PER_SOCKET_MAX = 500;

@@ -1,9 +1,9 @@
 /** Watches of a region that is served on a real socket. */
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type ServedRegion, serveRegion } from "../testing/served-region.js";
-import type { Watcher } from "./watcher.js";
-import { type defaultWatchLimits, Watches } from "./watches.js";
+import { type ServedRegion, serveRegion } from "../testing/served-region.ts";
+import type { Watcher } from "./watcher.ts";
+import { type defaultWatchLimits, Watches } from "./watches.ts";
 
 let region: ServedRegion;
 let watches: Watches;

@@ -12,11 +12,11 @@ import { AppError, asAppError, FairShares } from "@patina/base";
 import type { Viewpoint } from "@patina/placement";
 import { monotonicMs, newCounter } from "@patina/system";
 import { ThrottledApps, type View } from "@patina/view";
-import type { WatchQuestion } from "../list-question.js";
-import { snapshotWhenLoaded } from "../settled.js";
-import { systemClock } from "../system-clock.js";
-import { SharedWatch } from "./shared-watch.js";
-import { OpenWatcher, type Watcher } from "./watcher.js";
+import type { WatchQuestion } from "../list-question.ts";
+import { snapshotWhenLoaded } from "../settled.ts";
+import { systemClock } from "../system-clock.ts";
+import { SharedWatch } from "./shared-watch.ts";
+import { OpenWatcher, type Watcher } from "./watcher.ts";
 
 /** At any of the first three limits, a caller that already has its fair share gets `too-many`. */
 export const defaultWatchLimits = {

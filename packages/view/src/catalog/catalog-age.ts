@@ -2,10 +2,10 @@
  * Computes the age of an agent's catalog of all apps, which says how far out of date the catalog may be. Each region
  * sends its apps over a connection (`reader.link`), and the region that lags most determines the age.
  */
-import type { Clock } from "../clock.js";
-import { borrowedAgeMs } from "../worker/borrowed-region.js";
-import type { CatalogRegion } from "./catalog-region.js";
-import { linkLagMs } from "./link-lag.js";
+import type { Clock } from "../clock.ts";
+import { borrowedAgeMs } from "../worker/borrowed-region.ts";
+import type { CatalogRegion } from "./catalog-region.ts";
+import { linkLagMs } from "./link-lag.ts";
 
 /** Returns the age of the whole catalog. Regions that are left out of the catalog do not count. */
 export function ageOfAllAppsMs(regions: Iterable<CatalogRegion>, clock: Clock): number {

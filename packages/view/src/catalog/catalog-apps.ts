@@ -4,7 +4,7 @@
  */
 import type { ListedMachine } from "@patina/endpoints";
 import { appNamed, AppNames } from "@patina/placement";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 /** Each change replaces this record, which discards the cached list. */
 interface App {

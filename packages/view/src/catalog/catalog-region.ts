@@ -2,10 +2,10 @@
  * Keeps the catalog of all apps up to date with one region. The region pushes its apps over a connection (`link`) into
  * a cache (`link.mirror`). Whenever an app changes there, this class recounts its machines and publishes the change.
  */
-import type { Clock } from "../clock.js";
-import type { CatalogApps } from "./catalog-apps.js";
-import { RegionListing } from "./region-listing.js";
-import type { RegionReader } from "./region-reader.js";
+import type { Clock } from "../clock.ts";
+import type { CatalogApps } from "./catalog-apps.ts";
+import { RegionListing } from "./region-listing.ts";
+import type { RegionReader } from "./region-reader.ts";
 
 /** What all regions of one catalog share. */
 export interface SharedCatalogState {

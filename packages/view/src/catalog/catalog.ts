@@ -4,16 +4,16 @@
  * the links' caches instead of keeping its own copy.
  */
 import type { EndpointRules, ListedMachine, MachineRow } from "@patina/endpoints";
-import type { Cancel, Clock } from "../clock.js";
-import type { RegionLink } from "../sources/region-state.js";
-import type { BorrowedRegion } from "../worker/borrowed-region.js";
-import { ageOfAllAppsMs, ageOfAppMs } from "./catalog-age.js";
-import { CatalogApps } from "./catalog-apps.js";
-import { CatalogRegion, type SharedCatalogState } from "./catalog-region.js";
-import { MachineLists } from "./machine-lists.js";
-import type { RegionStatus } from "./region-listing.js";
-import { RegionReader } from "./region-reader.js";
-import { waitForChanges } from "./wait-for-changes.js";
+import type { Cancel, Clock } from "../clock.ts";
+import type { RegionLink } from "../sources/region-state.ts";
+import type { BorrowedRegion } from "../worker/borrowed-region.ts";
+import { ageOfAllAppsMs, ageOfAppMs } from "./catalog-age.ts";
+import { CatalogApps } from "./catalog-apps.ts";
+import { CatalogRegion, type SharedCatalogState } from "./catalog-region.ts";
+import { MachineLists } from "./machine-lists.ts";
+import type { RegionStatus } from "./region-listing.ts";
+import { RegionReader } from "./region-reader.ts";
+import { waitForChanges } from "./wait-for-changes.ts";
 
 export const defaultCatalogLimits = {
   /** The most machines in the catalog. A region that would exceed this limit is left out, as if it were unreachable. */

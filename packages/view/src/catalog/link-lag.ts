@@ -3,9 +3,9 @@
  * that sending agent, and from there over a connection (`link`) into the local cache (`link.mirror`). Either step can
  * lag.
  */
-import type { MirrorEntry } from "../link/mirror.js";
-import type { RegionLink } from "../sources/region-state.js";
-import type { RegionPart } from "../wire/messages.js";
+import type { MirrorEntry } from "../link/mirror.ts";
+import type { RegionLink } from "../sources/region-state.ts";
+import type { RegionPart } from "../wire/messages.ts";
 
 type CachedApp = MirrorEntry<RegionPart>;
 

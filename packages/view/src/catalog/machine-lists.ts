@@ -9,9 +9,9 @@ import {
   listMachines,
   type MachineRow,
 } from "@patina/endpoints";
-import type { CatalogApps } from "./catalog-apps.js";
-import type { CatalogRegion } from "./catalog-region.js";
-import type { AppInRegion } from "./region-reader.js";
+import type { CatalogApps } from "./catalog-apps.ts";
+import type { CatalogRegion } from "./catalog-region.ts";
+import type { AppInRegion } from "./region-reader.ts";
 
 /**
  * The filter that the caller will apply to the list, such as a tag. Here it only affects health, as `get` explains.

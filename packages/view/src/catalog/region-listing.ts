@@ -3,8 +3,8 @@
  * and keeps the connection (`link`) to that region subscribed to all apps. A region is left out if its first load
  * fails, if it stays unreachable for too long, or if it has too many machines.
  */
-import type { RegionLink } from "../sources/region-state.js";
-import { OversizeBackoff } from "./oversize-backoff.js";
+import type { RegionLink } from "../sources/region-state.ts";
+import { OversizeBackoff } from "./oversize-backoff.ts";
 
 /**
  *   status    meaning                           are its machines listed?

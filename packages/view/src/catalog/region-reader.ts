@@ -3,9 +3,9 @@
  * region pushes each app's state (`part`) over a connection (`link`), which caches it in `link.mirror`.
  */
 import type { RegionMachines } from "@patina/endpoints";
-import { machinesIn, type RegionLink } from "../sources/region-state.js";
-import type { RegionPart } from "../wire/messages.js";
-import type { Borrowed, BorrowedRegion } from "../worker/borrowed-region.js";
+import { machinesIn, type RegionLink } from "../sources/region-state.ts";
+import type { RegionPart } from "../wire/messages.ts";
+import type { Borrowed, BorrowedRegion } from "../worker/borrowed-region.ts";
 
 /** One app's machines in one region. If the app is too large to send, `leftOut` counts the omitted machines. */
 export type AppInRegion = RegionMachines & { readonly leftOut?: number };

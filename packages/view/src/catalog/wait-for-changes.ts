@@ -2,8 +2,8 @@
  * Waits until an app's changes have arrived from a region. The region pushes them over a connection (`link`) into a
  * cache (`link.mirror`), and its response to a ping confirms up to which time it has pushed everything.
  */
-import type { Clock } from "../clock.js";
-import type { RegionLink } from "../sources/region-state.js";
+import type { Clock } from "../clock.ts";
+import type { RegionLink } from "../sources/region-state.ts";
 
 /** The pause between pings. */
 const ASK_AGAIN_MS = 5;

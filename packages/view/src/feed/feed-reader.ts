@@ -5,13 +5,13 @@
  *     { "ask": 7, "apps": ["shop"] }   →   { "answered": 7, "lag_ms": 25, …, "apps": [ … ] }
  */
 import { asAppError, messageOf } from "@patina/base";
-import type { AgentStatus, Answer, KnownPlace, LinkRequest, Question } from "../wire/messages.js";
-import { type Columns, machineCount } from "../wire/parts.js";
-import { Outbox, type OutboxContext } from "./outbox.js";
-import { SendWindow } from "./paced-output.js";
-import type { AppFormat, FeedSource } from "./source.js";
-import { inFormat } from "./topic.js";
-import type { Topics } from "./topics.js";
+import type { AgentStatus, Answer, KnownPlace, LinkRequest, Question } from "../wire/messages.ts";
+import { type Columns, machineCount } from "../wire/parts.ts";
+import { Outbox, type OutboxContext } from "./outbox.ts";
+import { SendWindow } from "./paced-output.ts";
+import type { AppFormat, FeedSource } from "./source.ts";
+import { inFormat } from "./topic.ts";
+import type { Topics } from "./topics.ts";
 
 interface ReaderContext extends Omit<OutboxContext, "formatOf" | "end"> {
   readonly recentApps: () => string[];

@@ -1,8 +1,8 @@
 /** A subscriber that loads every app leaves time for the agent's other work. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Feed } from "./feed.js";
-import { SLICE_MS } from "./turns.js";
+import { Feed } from "./feed.ts";
+import { SLICE_MS } from "./turns.ts";
 
 test("a load of slow apps yields after each time slice, and still delivers them all", async () => {
   const apps = Array.from({ length: 40 }, (_, n) => `app-${n}`);

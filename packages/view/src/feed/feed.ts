@@ -5,10 +5,10 @@
  *
  * This class holds what all subscribers share. Each connection is served by its own `FeedReader`.
  */
-import { FeedReader } from "./feed-reader.js";
-import type { FeedOptions, FeedOutput } from "./source.js";
-import { Topics } from "./topics.js";
-import { Turns } from "./turns.js";
+import { FeedReader } from "./feed-reader.ts";
+import type { FeedOptions, FeedOutput } from "./source.ts";
+import { Topics } from "./topics.ts";
+import { Turns } from "./turns.ts";
 
 /** This is longer than a subscriber needs to switch away from an unresponsive agent. */
 const RECENT_MS = 5000;

@@ -6,12 +6,12 @@
  * The queue holds only names, and an app's latest state is fetched when its turn comes. A message that is too long to
  * send at once becomes a "transfer", and goes out piece by piece.
  */
-import { PacedOutput } from "./paced-output.js";
-import type { FeedOutput } from "./source.js";
-import { type Subscription, type SubscriptionContext, Subscriptions } from "./subscriptions.js";
-import type { AppVersion, Topic, TopicReader } from "./topic.js";
-import { SLICE_MS, type TurnKind, type Turns, type TurnTaker } from "./turns.js";
-import { UpdateQueue } from "./update-queue.js";
+import { PacedOutput } from "./paced-output.ts";
+import type { FeedOutput } from "./source.ts";
+import { type Subscription, type SubscriptionContext, Subscriptions } from "./subscriptions.ts";
+import type { AppVersion, Topic, TopicReader } from "./topic.ts";
+import { SLICE_MS, type TurnKind, type Turns, type TurnTaker } from "./turns.ts";
+import { UpdateQueue } from "./update-queue.ts";
 
 export interface OutboxContext extends SubscriptionContext {
   readonly turns: Turns;

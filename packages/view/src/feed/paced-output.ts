@@ -7,9 +7,9 @@
  * - The initial load of a subscriber to all apps may exceed the window by half of `HEADROOM_CHARS`.
  * - Any other update may exceed it by `HEADROOM_CHARS`.
  */
-import type { Clock } from "../clock.js";
-import type { FeedOutput } from "./source.js";
-import { PIECE_CHARS } from "./topic.js";
+import type { Clock } from "../clock.ts";
+import type { FeedOutput } from "./source.ts";
+import { PIECE_CHARS } from "./topic.ts";
 
 const HEADROOM_CHARS = 64 << 10;
 

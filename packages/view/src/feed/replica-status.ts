@@ -1,6 +1,6 @@
 /** Translates a worker's replica state into the fields by which a feed's subscribers choose among workers. */
 import type { ReplicaState } from "@patina/base";
-import type { AgentStatus } from "../wire/messages.js";
+import type { AgentStatus } from "../wire/messages.ts";
 
 export function replicaStatus(
   replica: ReplicaState,

@@ -2,9 +2,9 @@
  * The interfaces between a feed and its surroundings. A feed reads the apps from a `FeedSource`, which a regional agent
  * or a router implements, and writes to each subscriber's connection through a `FeedOutput`.
  */
-import type { Clock } from "../clock.js";
-import type { AgentStatus, AnyPart, AppReply, KnownPlace } from "../wire/messages.js";
-import type { Columns } from "../wire/parts.js";
+import type { Clock } from "../clock.ts";
+import type { AgentStatus, AnyPart, AppReply, KnownPlace } from "../wire/messages.ts";
+import type { Columns } from "../wire/parts.ts";
 
 /** The format in which a subscriber receives an app. Subscribers with the same key share the serialised messages. */
 export interface AppFormat {

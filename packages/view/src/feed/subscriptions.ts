@@ -8,10 +8,10 @@
  *   next update will be sent as a patch.
  */
 import { asAppError } from "@patina/base";
-import type { PacedOutput } from "./paced-output.js";
-import type { AppFormat, FeedOptions } from "./source.js";
-import type { AppVersion, Topic, TopicReader } from "./topic.js";
-import type { Topics } from "./topics.js";
+import type { PacedOutput } from "./paced-output.ts";
+import type { AppFormat, FeedOptions } from "./source.ts";
+import type { AppVersion, Topic, TopicReader } from "./topic.ts";
+import type { Topics } from "./topics.ts";
 
 export interface SubscriptionContext {
   readonly options: FeedOptions;

@@ -7,10 +7,10 @@
  * 3. `updateSince` takes the version that a subscriber was sent last, and returns a patch or the whole state.
  */
 import { messageOf } from "@patina/base";
-import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
-import { hasAge, machineCount, shortPart, withShortenedAsLeftOut } from "../wire/parts.js";
-import { patchOf } from "../wire/patch.js";
-import type { AppFormat, FeedOptions } from "./source.js";
+import type { AnyPart, AppReply, PartPatch } from "../wire/messages.ts";
+import { hasAge, machineCount, shortPart, withShortenedAsLeftOut } from "../wire/parts.ts";
+import { patchOf } from "../wire/patch.ts";
+import type { AppFormat, FeedOptions } from "./source.ts";
 
 export interface TopicReader {
   /**

@@ -5,10 +5,10 @@
  * shared queue, the backlog. An app whose last update was costly waits for a cooldown of its own, so that it does not
  * hold up the others. After either wait, `#passOnChange` reads the app and notifies the subscribers.
  */
-import { Backlog } from "../backlog.js";
-import type { Clock } from "../clock.js";
-import type { AppFormat, FeedOptions } from "./source.js";
-import { Topic, type TopicReader } from "./topic.js";
+import { Backlog } from "../backlog.ts";
+import type { Clock } from "../clock.ts";
+import type { AppFormat, FeedOptions } from "./source.ts";
+import { Topic, type TopicReader } from "./topic.ts";
 
 /** The estimated work that each subscriber adds to an update. */
 const READER_MS = 0.04;

@@ -3,7 +3,7 @@
  * time slices, so that none blocks the others or the event loop. Changes get most of the turns, so that the initial
  * loads of many reconnecting subscribers hardly delay updates.
  */
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 /** An `urgent` turn is for changes and first lookups, and a `bulk` turn is for initial loads and long messages. */
 export type TurnKind = "urgent" | "bulk";

@@ -6,16 +6,16 @@
  * silent while another agent responds, the link fails over, and requests all apps again from the new primary.
  */
 import type { Contact } from "@patina/endpoints";
-import type { Cancel } from "../clock.js";
-import type { Answer, LinkReply, LinkRequest } from "../wire/messages.js";
-import { Mirror, type MirrorEntry, type SavedEntry } from "./mirror.js";
-import { NewerCache } from "./newer-cache.js";
-import type { LinkOptions } from "./options.js";
-import { Outages } from "./outages.js";
-import type { Peer } from "./peer.js";
-import { Peers } from "./peers.js";
-import { type Caller, type Round, Rounds } from "./rounds.js";
-import { Staleness } from "./staleness.js";
+import type { Cancel } from "../clock.ts";
+import type { Answer, LinkReply, LinkRequest } from "../wire/messages.ts";
+import { Mirror, type MirrorEntry, type SavedEntry } from "./mirror.ts";
+import { NewerCache } from "./newer-cache.ts";
+import type { LinkOptions } from "./options.ts";
+import { Outages } from "./outages.ts";
+import type { Peer } from "./peer.ts";
+import { Peers } from "./peers.ts";
+import { type Caller, type Round, Rounds } from "./rounds.ts";
+import { Staleness } from "./staleness.ts";
 
 const REPLACED = "a healthier agent has replaced it";
 

@@ -2,9 +2,9 @@
  * Connects a subscriber to a feed of app updates in the same process, without a socket. An agent can thus read its own
  * apps with the same code that reads a remote region. App states are passed as objects, so no rows are copied.
  */
-import type { Clock } from "../clock.js";
-import type { Feed } from "../feed/feed.js";
-import type { Connect, WireReply } from "../wire/messages.js";
+import type { Clock } from "../clock.ts";
+import type { Feed } from "../feed/feed.ts";
+import type { Connect, WireReply } from "../wire/messages.ts";
 
 export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
   return (_api, subscriber) => {

@@ -6,7 +6,7 @@
  * If the primary fails, the cached parts are still served, but are marked as stale. Every app is then requested from a
  * new primary, whose reply clears that mark.
  */
-import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
+import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.ts";
 
 export interface MirrorEntry<Part> {
   /** Undefined until the app's initial state arrives. */

@@ -3,11 +3,11 @@
  * must read from a stale one, whose rows would bring back deleted machines. For as long as a restart takes, the cached
  * apps therefore keep their state, and the stale agent supplies only the other apps.
  */
-import { withAwaitedRows } from "../wire/awaited-rows.js";
-import type { Answer, AppReply, RegionPart } from "../wire/messages.js";
-import type { Mirror } from "./mirror.js";
-import type { LinkOptions } from "./options.js";
-import type { Peer } from "./peer.js";
+import { withAwaitedRows } from "../wire/awaited-rows.ts";
+import type { Answer, AppReply, RegionPart } from "../wire/messages.ts";
+import type { Mirror } from "./mirror.ts";
+import type { LinkOptions } from "./options.ts";
+import type { Peer } from "./peer.ts";
 
 /** A replica that is at most this much older than the cache is accepted at once, so that failovers stay quick. */
 export const TOLERATED_SETBACK_MS = 5000;

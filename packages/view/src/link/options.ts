@@ -1,9 +1,9 @@
 /** The options of a `Link`, which its components share. */
-import type { Clock } from "../clock.js";
-import type { LinkConfig } from "../config.js";
-import type { Connect, KnownPlace } from "../wire/messages.js";
-import type { Columns } from "../wire/parts.js";
-import type { MirrorOptions } from "./mirror.js";
+import type { Clock } from "../clock.ts";
+import type { LinkConfig } from "../config.ts";
+import type { Connect, KnownPlace } from "../wire/messages.ts";
+import type { Columns } from "../wire/parts.ts";
+import type { MirrorOptions } from "./mirror.ts";
 
 export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "sendToBothPrimaries"> {
   readonly clock: Clock;

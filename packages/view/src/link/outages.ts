@@ -5,10 +5,10 @@
  * after a long time without contact.
  */
 import type { Contact } from "@patina/endpoints";
-import type { LinkConfig } from "../config.js";
-import type { LinkOptions } from "./options.js";
-import { type Peers, SILENT } from "./peers.js";
-import type { Round } from "./rounds.js";
+import type { LinkConfig } from "../config.ts";
+import type { LinkOptions } from "./options.ts";
+import { type Peers, SILENT } from "./peers.ts";
+import type { Round } from "./rounds.ts";
 
 interface Failure {
   readonly reason: string;

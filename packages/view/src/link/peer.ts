@@ -4,9 +4,9 @@
  * from the best. For example, a router leaves iad-1 for iad-2 if iad-1 reports that it is cut off from its region.
  */
 import { messageOf } from "@patina/base";
-import type { LinkConfig } from "../config.js";
-import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question, WireReply } from "../wire/messages.js";
-import { Receiver } from "./receiver.js";
+import type { LinkConfig } from "../config.ts";
+import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question, WireReply } from "../wire/messages.ts";
+import { Receiver } from "./receiver.ts";
 
 export interface PeerEvents<Part> {
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;

@@ -2,10 +2,10 @@
  * Decides in which order a link's peers are asked, which are dropped, and when another peer should replace the primary.
  * `Link` carries out the switch.
  */
-import type { LinkConfig } from "../config.js";
-import type { Connect } from "../wire/messages.js";
-import type { LinkOptions } from "./options.js";
-import { Peer, type PeerEvents } from "./peer.js";
+import type { LinkConfig } from "../config.ts";
+import type { Connect } from "../wire/messages.ts";
+import type { LinkOptions } from "./options.ts";
+import { Peer, type PeerEvents } from "./peer.ts";
 
 /** The failure of a peer whose connection was closed because nothing arrived on it. */
 export const SILENT = "it does not answer";

@@ -1,9 +1,9 @@
 /** What a link shows of an app that arrives in pieces. */
 import { must } from "@patina/base";
 import { expect, test } from "vitest";
-import type { RegionPart } from "../wire/messages.js";
-import { patchOf } from "../wire/patch.js";
-import { Receiver } from "./receiver.js";
+import type { RegionPart } from "../wire/messages.ts";
+import { patchOf } from "../wire/patch.ts";
+import { Receiver } from "./receiver.ts";
 
 const partAt = (address: string): RegionPart => ({ generation: 1, class: "serving", machines: [{ id: "m", address }] });
 const [earlier, current] = [partAt("10.0.0.1:80"), partAt("10.0.0.2:80")];

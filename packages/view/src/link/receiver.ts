@@ -11,8 +11,8 @@
  * Other messages, such as the answer to a ping, pass through unchanged.
  */
 import { assert, must } from "@patina/base";
-import type { AppReply, LinkReply, WireReply } from "../wire/messages.js";
-import { applyPatch } from "../wire/patch.js";
+import type { AppReply, LinkReply, WireReply } from "../wire/messages.ts";
+import { applyPatch } from "../wire/patch.ts";
 
 /** Limits the total size of partly received messages. An agent sends far less, because each region limits its apps. */
 const PIECES_CHARS_MAX = 384 << 20;

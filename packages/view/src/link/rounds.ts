@@ -8,12 +8,12 @@
  * 4. The first good response ends the round. If the deadline passes or no agent is left, `onExhausted` is called, and
  *    the link ends the round with `deliver` or `fail`.
  */
-import type { Cancel } from "../clock.js";
-import type { Answer, AppReply, Question } from "../wire/messages.js";
-import type { Mirror } from "./mirror.js";
-import type { LinkOptions } from "./options.js";
-import type { Peer } from "./peer.js";
-import type { Peers } from "./peers.js";
+import type { Cancel } from "../clock.ts";
+import type { Answer, AppReply, Question } from "../wire/messages.ts";
+import type { Mirror } from "./mirror.ts";
+import type { LinkOptions } from "./options.ts";
+import type { Peer } from "./peer.ts";
+import type { Peers } from "./peers.ts";
 
 export type AskResult<Part> =
   /** An agent responded. */

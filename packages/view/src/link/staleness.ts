@@ -4,7 +4,7 @@
  *
  * This lag is kept apart from the connection's lag, because only the latter decides when a region's machines expire.
  */
-import type { AgentStatus } from "../wire/messages.js";
+import type { AgentStatus } from "../wire/messages.ts";
 
 /** The smallest step by which `sinceMs` advances. Each change is costly, as the region's cached apps are rebuilt. */
 const STEP_MIN_MS = 5000;

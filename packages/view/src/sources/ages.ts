@@ -4,8 +4,8 @@
  * same, so this file builds age functions that each request calls.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { MirrorEntry, Mirror } from "../link/mirror.js";
-import type { FleetPart, RegionPart } from "../wire/messages.js";
+import type { MirrorEntry, Mirror } from "../link/mirror.ts";
+import type { FleetPart, RegionPart } from "../wire/messages.ts";
 
 /**
  * Returns the app's age on one link, or 0 if the link carries none of the regions that the request wants. If `wanted`

@@ -1,8 +1,8 @@
 /** Reads the state that a region has sent about an app, and tells whether its rows are complete. */
-import type { Link } from "../link/link.js";
-import type { MirrorEntry } from "../link/mirror.js";
-import type { DetailLevel } from "../app-snapshot.js";
-import type { AnyPart, RegionPart } from "../wire/messages.js";
+import type { Link } from "../link/link.ts";
+import type { MirrorEntry } from "../link/mirror.ts";
+import type { DetailLevel } from "../app-snapshot.ts";
+import type { AnyPart, RegionPart } from "../wire/messages.ts";
 
 export type RegionLink = Link<RegionPart>;
 

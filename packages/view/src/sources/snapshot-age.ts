@@ -4,8 +4,8 @@
  * - the present delay of the connections (links) over which the app's changes arrive.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { SnapshotData } from "../app-snapshot.js";
-import type { LinkAge } from "./ages.js";
+import type { SnapshotData } from "../app-snapshot.ts";
+import type { LinkAge } from "./ages.ts";
 
 /**
  * Returns a function, because the age changes while the snapshot stays the same. The function takes:

@@ -1,6 +1,6 @@
 /** A clock for tests, whose time passes only when a test runs it. */
 import { must } from "@patina/base";
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 export class VirtualClock implements Clock {
   #nowMs = 1_000_000;

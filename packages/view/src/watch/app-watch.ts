@@ -16,9 +16,9 @@ import {
   type EndpointSelection,
   type Viewpoint,
 } from "@patina/placement";
-import { EventHistory, type GapNotice, type WatchLine } from "./event-history.js";
-import { isSameJson } from "./json-equality.js";
-import { planEvents, type WatchedState } from "./plan-events.js";
+import { EventHistory, type GapNotice, type WatchLine } from "./event-history.ts";
+import { isSameJson } from "./json-equality.ts";
+import { planEvents, type WatchedState } from "./plan-events.ts";
 
 export type { WatchLine };
 

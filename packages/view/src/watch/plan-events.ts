@@ -4,7 +4,7 @@
  * express the change, the watchers get a snapshot of all regions, as well or instead.
  */
 import type { PlacedRegion } from "@patina/placement";
-import { isSameJson } from "./json-equality.js";
+import { isSameJson } from "./json-equality.ts";
 
 type PlannedEvent = { readonly region: PlacedRegion } | { readonly gone: string } | "snapshot";
 

@@ -1,7 +1,7 @@
 /** Turns and rests, in virtual time. */
 import { expect, test } from "vitest";
-import { VirtualClock } from "../testing/virtual-clock.js";
-import { ThrottledApps } from "./throttled-apps.js";
+import { VirtualClock } from "../testing/virtual-clock.ts";
+import { ThrottledApps } from "./throttled-apps.ts";
 
 test("a costly app that always changes takes a fifth of the time, and no other app waits through its rests", async () => {
   const clock = new VirtualClock();

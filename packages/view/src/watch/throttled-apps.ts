@@ -3,8 +3,8 @@
  * app has a cooldown in proportion to the time that the turn took. A large app that changes constantly therefore uses
  * about a fifth of the agent's time, and no other app has to wait for its cooldown.
  */
-import { Backlog } from "../backlog.js";
-import type { Cancel, Clock } from "../clock.js";
+import { Backlog } from "../backlog.ts";
+import type { Cancel, Clock } from "../clock.ts";
 
 /** An app's cooldown is this multiple of the time that its turn took. */
 const COOLDOWN_FACTOR = 4;

@@ -3,7 +3,7 @@ import { defaultEndpointRules } from "@patina/endpoints";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Missing, PlacedRegion } from "@patina/placement";
-import { AppWatch, type WatchConfig, type WatchEvent } from "./app-watch.js";
+import { AppWatch, type WatchConfig, type WatchEvent } from "./app-watch.ts";
 
 const config: WatchConfig = { historyMax: 3, historyCharsMax: 2000 };
 const at = (region: string, machines: number, ageMs = 0): PlacedRegion => ({

@@ -4,7 +4,7 @@
  * restored one has that worker's machines as of the checkpoint.
  */
 import type { MachineRow } from "@patina/endpoints";
-import type { RegionPart } from "./messages.js";
+import type { RegionPart } from "./messages.ts";
 
 /** Returns the `restored` state, with the leased rows and the leases of the `awaited` workers from the `old` one. */
 export function withAwaitedRows(restored: RegionPart, old: RegionPart, awaited: readonly string[]): RegionPart {

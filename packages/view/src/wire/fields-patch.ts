@@ -4,7 +4,7 @@
  * `{ drop: ["a"], within: [["b", { set: [["c", 3]] }]] }`. An array is replaced as a whole.
  */
 import { assert } from "@patina/base";
-import type { FieldsPatch } from "./messages.js";
+import type { FieldsPatch } from "./messages.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -12,7 +12,7 @@ import {
   type Moves,
   type RegionMachines,
 } from "@patina/endpoints";
-import type { AnyPart } from "./messages.js";
+import type { AnyPart } from "./messages.ts";
 
 /** Column names in lower case. */
 export type Columns = ReadonlySet<string>;

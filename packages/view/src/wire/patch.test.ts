@@ -2,9 +2,9 @@
 import { defaultEndpointRules } from "@patina/endpoints";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { AnyPart, FleetPart, PartPatch, RegionPart } from "./messages.js";
-import { columnsOf, shortPart } from "./parts.js";
-import { applyPatch, patchOf } from "./patch.js";
+import type { AnyPart, FleetPart, PartPatch, RegionPart } from "./messages.ts";
+import { columnsOf, shortPart } from "./parts.ts";
+import { applyPatch, patchOf } from "./patch.ts";
 
 const COLUMNS = columnsOf(defaultEndpointRules);
 const name = fc.constantFrom("a", "b", "__proto__", "machines");

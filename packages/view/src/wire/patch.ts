@@ -10,10 +10,10 @@
  */
 import { assert } from "@patina/base";
 import type { MachineRow, RegionMachines } from "@patina/endpoints";
-import { applyToFields, type Fields, fieldsPatch } from "./fields-patch.js";
-import type { AnyPart, PartPatch, RegionPatch } from "./messages.js";
-import { type Columns, shortRecord, withShortNotes } from "./parts.js";
-import { applyToRows, type Rows, rowsPatch } from "./rows-patch.js";
+import { applyToFields, type Fields, fieldsPatch } from "./fields-patch.ts";
+import type { AnyPart, PartPatch, RegionPatch } from "./messages.ts";
+import { type Columns, shortRecord, withShortNotes } from "./parts.ts";
+import { applyToRows, type Rows, rowsPatch } from "./rows-patch.ts";
 
 /** One region in either shape. The type omits the rows, because the shapes keep them under different names. */
 type Region = Pick<RegionMachines, "hosts" | "moves">;

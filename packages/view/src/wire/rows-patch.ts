@@ -5,7 +5,7 @@
  */
 import { assert } from "@patina/base";
 import type { MachineRow } from "@patina/endpoints";
-import type { RegionPatch } from "./messages.js";
+import type { RegionPatch } from "./messages.ts";
 
 export type Rows = readonly MachineRow[];
 type RowsPatch = NonNullable<RegionPatch["rows"]>;

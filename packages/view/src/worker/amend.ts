@@ -7,9 +7,9 @@
  * apply even if the worker's replica lacks them.
  */
 import { assessRow, healthOfRow } from "@patina/endpoints";
-import type { RegionPart as AppState } from "../wire/messages.js";
-import { withOwnLeases } from "./own-leases.js";
-import { type LocalKnowledge, withOwnWrites } from "./own-writes.js";
+import type { RegionPart as AppState } from "../wire/messages.ts";
+import { withOwnLeases } from "./own-leases.ts";
+import { type LocalKnowledge, withOwnWrites } from "./own-writes.ts";
 
 /** Returns the corrected state, or the same `relayed` object if nothing needs correcting. */
 export function withLocalCorrections(relayed: AppState, knowledge: LocalKnowledge): AppState {

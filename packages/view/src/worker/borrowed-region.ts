@@ -10,17 +10,17 @@
  * If that path fails too, the worker has a stale borrowed copy and a stale replica, and this class chooses one.
  */
 import { WHOLE_REGION } from "@patina/endpoints";
-import type { Cancel } from "../clock.js";
-import type { ViewConfig } from "../config.js";
-import type { SnapshotData } from "../app-snapshot.js";
-import { regionAgeFunction } from "../sources/ages.js";
-import type { RegionLink } from "../sources/region-state.js";
-import { withAwaitedRows } from "../wire/awaited-rows.js";
-import type { RegionPart } from "../wire/messages.js";
-import { withLocalCorrections } from "./amend.js";
-import type { OwnRegion } from "./own-region.js";
-import { createBorrowingLink, type BorrowingLinkOptions } from "./borrowing-link.js";
-import { DialBudget } from "./dial-budget.js";
+import type { Cancel } from "../clock.ts";
+import type { ViewConfig } from "../config.ts";
+import type { SnapshotData } from "../app-snapshot.ts";
+import { regionAgeFunction } from "../sources/ages.ts";
+import type { RegionLink } from "../sources/region-state.ts";
+import { withAwaitedRows } from "../wire/awaited-rows.ts";
+import type { RegionPart } from "../wire/messages.ts";
+import { withLocalCorrections } from "./amend.ts";
+import type { OwnRegion } from "./own-region.ts";
+import { createBorrowingLink, type BorrowingLinkOptions } from "./borrowing-link.ts";
+import { DialBudget } from "./dial-budget.ts";
 
 export interface BorrowedRegionOptions extends BorrowingLinkOptions {
   readonly viewConfig: ViewConfig;

@@ -4,15 +4,15 @@
  * a router. That feed always has the peer's own replica, so a borrowed list is never lent on.
  */
 import type { EndpointRules } from "@patina/endpoints";
-import type { Clock } from "../clock.js";
-import { borrowingLinkConfig, type LinkConfig } from "../config.js";
-import { Link } from "../link/link.js";
-import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.js";
-import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.js";
-import { columnsOf } from "../wire/parts.js";
-import type { DialBudget } from "./dial-budget.js";
-import { LentGeneration } from "./lent-generation.js";
-import { RestoredLenders } from "./restored-lenders.js";
+import type { Clock } from "../clock.ts";
+import { borrowingLinkConfig, type LinkConfig } from "../config.ts";
+import { Link } from "../link/link.ts";
+import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.ts";
+import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.ts";
+import { columnsOf } from "../wire/parts.ts";
+import type { DialBudget } from "./dial-budget.ts";
+import { LentGeneration } from "./lent-generation.ts";
+import { RestoredLenders } from "./restored-lenders.ts";
 
 /** The other agents of the worker's region. */
 export interface RegionPeers {

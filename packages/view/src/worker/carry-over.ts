@@ -5,8 +5,8 @@
  * marks them as stale.
  */
 import { asLastKnown, listsMachines, type PlacedRegion } from "@patina/placement";
-import type { FleetPart } from "../wire/messages.js";
-import type { PreviousPart } from "../link/mirror.js";
+import type { FleetPart } from "../wire/messages.ts";
+import type { PreviousPart } from "../link/mirror.ts";
 
 export interface KeptRegion extends PlacedRegion {
   /** For a region that was carried over, the age at which it is dropped. */

@@ -3,13 +3,13 @@
  * caches each app's state (`part`) in its `mirror`. This file also tells whether a cached state is a last known state,
  * which the worker keeps serving during an outage of the routers.
  */
-import type { Clock } from "../clock.js";
-import type { LinkConfig } from "../config.js";
-import { Link } from "../link/link.js";
-import type { AnyPart, Connect, FleetPart, KnownPlace } from "../wire/messages.js";
-import type { Columns } from "../wire/parts.js";
-import { withLastKnownRegions } from "./carry-over.js";
-import type { OwnRegion } from "./own-region.js";
+import type { Clock } from "../clock.ts";
+import type { LinkConfig } from "../config.ts";
+import { Link } from "../link/link.ts";
+import type { AnyPart, Connect, FleetPart, KnownPlace } from "../wire/messages.ts";
+import type { Columns } from "../wire/parts.ts";
+import { withLastKnownRegions } from "./carry-over.ts";
+import type { OwnRegion } from "./own-region.ts";
 
 export interface FleetLinkOptions {
   readonly clock: Clock;

@@ -4,14 +4,14 @@
  * serves the last known machines for `keepMs`. Without a usable state, it reports the other regions as missing.
  */
 import { asLastKnown, listsMachines, type Missing, type PlacedRegion } from "@patina/placement";
-import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
-import type { ViewConfig } from "../config.js";
-import type { Link } from "../link/link.js";
-import type { MirrorEntry } from "../link/mirror.js";
-import { fleetAgeFunction } from "../sources/ages.js";
-import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-state.js";
-import type { FleetPart } from "../wire/messages.js";
-import { servableRegions, whenTooOld } from "./servable-regions.js";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.ts";
+import type { ViewConfig } from "../config.ts";
+import type { Link } from "../link/link.ts";
+import type { MirrorEntry } from "../link/mirror.ts";
+import { fleetAgeFunction } from "../sources/ages.ts";
+import { NOT_AWAITED, rowsAwaitedUntilMs } from "../sources/region-state.ts";
+import type { FleetPart } from "../wire/messages.ts";
+import { servableRegions, whenTooOld } from "./servable-regions.ts";
 
 /** What the other regions contribute to an app's snapshot. */
 export interface OtherRegions {

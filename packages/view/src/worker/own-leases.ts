@@ -3,7 +3,7 @@
  * unhealthy. A worker that is cut off from its region reads the region's apps through a router, but the region no
  * longer hears what happens to this worker's leases. This file corrects that from the worker's own replica.
  */
-import type { RegionPart } from "../wire/messages.js";
+import type { RegionPart } from "../wire/messages.ts";
 
 /**
  * In an app's state, `out.registrars` lists the expired leases, such as `iad-2/docker/`. This takes the worker's

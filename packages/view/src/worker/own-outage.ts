@@ -10,10 +10,10 @@
  * The label `lost` applies only after `lostAfterMs`, and only while the worker reaches a router.
  */
 import { AS_MINORITY, type PlacedRegion } from "@patina/placement";
-import type { Clock } from "../clock.js";
-import type { LinkConfig } from "../config.js";
-import type { BorrowedRegion } from "./borrowed-region.js";
-import type { OwnRegion } from "./own-region.js";
+import type { Clock } from "../clock.ts";
+import type { LinkConfig } from "../config.ts";
+import type { BorrowedRegion } from "./borrowed-region.ts";
+import type { OwnRegion } from "./own-region.ts";
 
 /**
  * The labels that a lookup can put on the region:

@@ -5,8 +5,8 @@
  */
 import type { LocalApps } from "@patina/endpoints";
 import type { Spellings } from "@patina/placement";
-import type { AppChangeKind } from "../app-snapshot.js";
-import type { AppReply, RegionPart } from "../wire/messages.js";
+import type { AppChangeKind } from "../app-snapshot.ts";
+import type { AppReply, RegionPart } from "../wire/messages.ts";
 
 export interface OwnRegion {
   readonly name: string;

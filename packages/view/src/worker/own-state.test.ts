@@ -1,6 +1,6 @@
 /** The note on an outdated region blames the right host. */
 import { expect, test } from "vitest";
-import { toPlacedRegion } from "./own-state.js";
+import { toPlacedRegion } from "./own-state.ts";
 
 test.each<[{ late_workers?: string[] }, number, string]>([
   [{}, 0, "this agent has not caught up with its region"],

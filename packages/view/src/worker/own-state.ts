@@ -3,11 +3,11 @@
  * replica. While that replica is stale, the worker borrows its subscribed apps from a router or a peer.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { SnapshotData, DetailLevel } from "../app-snapshot.js";
-import { machinesIn, flagIncompleteRows } from "../sources/region-state.js";
-import type { RegionPart } from "../wire/messages.js";
-import type { BorrowedRegion } from "./borrowed-region.js";
-import type { OwnRegion } from "./own-region.js";
+import type { SnapshotData, DetailLevel } from "../app-snapshot.ts";
+import { machinesIn, flagIncompleteRows } from "../sources/region-state.ts";
+import type { RegionPart } from "../wire/messages.ts";
+import type { BorrowedRegion } from "./borrowed-region.ts";
+import type { OwnRegion } from "./own-region.ts";
 
 /** What the worker's own region contributes to the lookup of an app. */
 export interface OwnRegionState {

@@ -5,7 +5,7 @@
  * from the worker's `own` replica, unless another worker has taken the machine over.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
-import type { RegionPart } from "../wire/messages.js";
+import type { RegionPart } from "../wire/messages.ts";
 
 export interface LocalKnowledge {
   readonly worker: string | undefined;

@@ -2,8 +2,8 @@
  * Decides whether a worker that has missed a restore may borrow from a stale peer. Its own replica has the reverted
  * data, so late lists are better, but only as a last resort, and only if they undo nothing that it may have served.
  */
-import { TOLERATED_SETBACK_MS } from "../link/newer-cache.js";
-import type { AgentStatus } from "../wire/messages.js";
+import { TOLERATED_SETBACK_MS } from "../link/newer-cache.ts";
+import type { AgentStatus } from "../wire/messages.ts";
 
 /** A peer counts as reachable for this long after a response, which covers the longest pause before a redial. */
 const REACHABLE_MS = 5000;

@@ -3,10 +3,10 @@
  * rows, brings each region's age up to date, and leaves out the regions that have become too old.
  */
 import { listsMachines, type PlacedRegion } from "@patina/placement";
-import type { DetailLevel } from "../app-snapshot.js";
-import { withAddedAge } from "../sources/ages.js";
-import type { FleetPart } from "../wire/messages.js";
-import type { KeptRegion } from "./carry-over.js";
+import type { DetailLevel } from "../app-snapshot.ts";
+import { withAddedAge } from "../sources/ages.ts";
+import type { FleetPart } from "../wire/messages.ts";
+import type { KeptRegion } from "./carry-over.ts";
 
 /** Returns the regions that may still be served, and the earliest time at which any of them expires. */
 export function servableRegions(appState: FleetPart, arrivedMs: number, need: DetailLevel, nowMs: number) {

@@ -12,13 +12,13 @@ import {
   placementOf,
   type Spellings,
 } from "@patina/placement";
-import type { SnapshotData } from "../app-snapshot.js";
-import { snapshotAgeFunction } from "../sources/snapshot-age.js";
-import { CHECK_EVERY_MS } from "./borrowed-region.js";
-import type { OtherRegions } from "./other-regions.js";
-import type { OwnOutage } from "./own-outage.js";
-import type { OwnRegion } from "./own-region.js";
-import type { OwnRegionState } from "./own-state.js";
+import type { SnapshotData } from "../app-snapshot.ts";
+import { snapshotAgeFunction } from "../sources/snapshot-age.ts";
+import { CHECK_EVERY_MS } from "./borrowed-region.ts";
+import type { OtherRegions } from "./other-regions.ts";
+import type { OwnOutage } from "./own-outage.ts";
+import type { OwnRegion } from "./own-region.ts";
+import type { OwnRegionState } from "./own-state.ts";
 
 interface FoundApp {
   readonly app: string;

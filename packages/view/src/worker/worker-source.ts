@@ -9,19 +9,19 @@
  */
 import type { EndpointRules } from "@patina/endpoints";
 import type { Location, PlacedRegion } from "@patina/placement";
-import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.js";
-import type { ViewConfig } from "../config.js";
-import type { Link } from "../link/link.js";
-import type { MirrorEntry } from "../link/mirror.js";
-import type { FleetPart, KnownPlace } from "../wire/messages.js";
-import { type Columns, columnsOf } from "../wire/parts.js";
-import { BorrowedRegion } from "./borrowed-region.js";
-import type { RegionPeers } from "./borrowing-link.js";
-import { createFleetLink, type FleetLinkOptions, hasOnlyLastKnownState } from "./fleet-link.js";
-import { allMissing, otherRegions, type OtherRegions } from "./other-regions.js";
-import { type OutageLabels, OwnOutage } from "./own-outage.js";
-import { ownRegionState, type OwnRegionState } from "./own-state.js";
-import { workerSnapshot } from "./worker-snapshot.js";
+import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.ts";
+import type { ViewConfig } from "../config.ts";
+import type { Link } from "../link/link.ts";
+import type { MirrorEntry } from "../link/mirror.ts";
+import type { FleetPart, KnownPlace } from "../wire/messages.ts";
+import { type Columns, columnsOf } from "../wire/parts.ts";
+import { BorrowedRegion } from "./borrowed-region.ts";
+import type { RegionPeers } from "./borrowing-link.ts";
+import { createFleetLink, type FleetLinkOptions, hasOnlyLastKnownState } from "./fleet-link.ts";
+import { allMissing, otherRegions, type OtherRegions } from "./other-regions.ts";
+import { type OutageLabels, OwnOutage } from "./own-outage.ts";
+import { ownRegionState, type OwnRegionState } from "./own-state.ts";
+import { workerSnapshot } from "./worker-snapshot.ts";
 
 export interface WorkerSourceOptions extends FleetLinkOptions {
   readonly viewConfig: ViewConfig;

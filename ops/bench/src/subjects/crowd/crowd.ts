@@ -21,8 +21,8 @@ import { type AuthorityDir, issueMember, MEMBER_DAYS, memberPathsIn } from "@pat
 import { type Keyring, readSecurity, type Security } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import { type Host, until } from "@patina/testkit";
-import { History } from "./history.js";
-import { StandIn } from "./stand-in.js";
+import { History } from "./history.ts";
+import { StandIn } from "./stand-in.ts";
 
 export interface CrowdOptions {
   /** The real agent, which runs, with its node id and the authority of its region. */

@@ -1,6 +1,6 @@
 /** What keeps an agent busy while it is asked, and the slowest answers that are wanted then. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { MachinePuts } from "../../machine-puts.js";
+import type { MachinePuts } from "../../machine-puts.ts";
 
 export interface Case {
   readonly name: string;

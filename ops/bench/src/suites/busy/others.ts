@@ -4,12 +4,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "@patina/security/testing";
 import { withTracedSyncs } from "@patina/testkit";
-import { askedWhile, type Pace } from "../../load/steady-questions.js";
-import { MachinePuts } from "../../machine-puts.js";
-import { type Consul, CONSUL_DOMAIN, startConsul, startConsulClient } from "../../peers/consul.js";
-import { Servers } from "../../peers/servers.js";
-import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.js";
-import type { Outcome } from "./suite.js";
+import { askedWhile, type Pace } from "../../load/steady-questions.ts";
+import { MachinePuts } from "../../machine-puts.ts";
+import { type Consul, CONSUL_DOMAIN, startConsul, startConsulClient } from "../../peers/consul.ts";
+import { Servers } from "../../peers/servers.ts";
+import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.ts";
+import type { Outcome } from "./suite.ts";
 
 const ECHO = fileURLToPath(new URL("../../peers/echo.child.js", import.meta.url));
 const WORKER = { name: "worker", ip: "10.255.0.1" };

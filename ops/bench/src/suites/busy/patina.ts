@@ -16,14 +16,14 @@ import {
   untilEqual,
   withTracedSyncs,
 } from "@patina/testkit";
-import { askedWhile, type Pace } from "../../load/steady-questions.js";
-import { MachinePuts } from "../../machine-puts.js";
-import { cpuMsOf } from "../../meters/process-tree.js";
-import { untilQuiet } from "../../meters/quiet.js";
-import { configText } from "../../subjects/machines.js";
-import { endpointsPath } from "../resolve/apps.js";
-import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.js";
-import type { Outcome } from "./suite.js";
+import { askedWhile, type Pace } from "../../load/steady-questions.ts";
+import { MachinePuts } from "../../machine-puts.ts";
+import { cpuMsOf } from "../../meters/process-tree.ts";
+import { untilQuiet } from "../../meters/quiet.ts";
+import { configText } from "../../subjects/machines.ts";
+import { endpointsPath } from "../resolve/apps.ts";
+import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.ts";
+import type { Outcome } from "./suite.ts";
 
 const ROWS_PER_TRANSACTION = 1000;
 const BULK_TRANSACTIONS_A_SECOND = 6;

@@ -4,14 +4,14 @@
  */
 import { isInstalled } from "@patina/base/testing";
 import { buildRelease, STRACE } from "@patina/testkit";
-import type { Latencies } from "../../load/steady-questions.js";
-import { CONSUL } from "../../peers/consul.js";
-import { type Figure, figure, figureAlone, type Measured, unmeasured } from "../../report.js";
-import { percentile } from "../../rounds.js";
-import type { SuiteOptions } from "../suite.js";
-import { type Case, CASES } from "./cases.js";
-import { runConsul, runEcho } from "./others.js";
-import { runPatina } from "./patina.js";
+import type { Latencies } from "../../load/steady-questions.ts";
+import { CONSUL } from "../../peers/consul.ts";
+import { type Figure, figure, figureAlone, type Measured, unmeasured } from "../../report.ts";
+import { percentile } from "../../rounds.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { type Case, CASES } from "./cases.ts";
+import { runConsul, runEcho } from "./others.ts";
+import { runPatina } from "./patina.ts";
 
 /** With the time of each small write. */
 export type Outcome = Latencies & { readonly writes: readonly number[] };

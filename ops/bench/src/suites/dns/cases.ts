@@ -1,18 +1,18 @@
 /** What one round of each case measures. */
 import { setTimeout as delay } from "node:timers/promises";
 import { STRACE } from "@patina/testkit";
-import { DNSPERF, loadDns } from "../../load/generators.js";
-import { askedWhile } from "../../load/steady-questions.js";
-import { MachinePuts } from "../../machine-puts.js";
-import { cpuMsOf } from "../../meters/process-tree.js";
-import type { Consul } from "../../peers/consul.js";
-import type { Measured } from "../../report.js";
-import { secondsOf } from "../../rounds.js";
-import { type Case, machineOf } from "../busy/cases.js";
-import { playAtConsul } from "../busy/others.js";
-import type { BusyRegion } from "../busy/patina.js";
-import { measuresOf, type Outcome } from "../busy/suite.js";
-import { askOnce, type KnownNames } from "./names.js";
+import { DNSPERF, loadDns } from "../../load/generators.ts";
+import { askedWhile } from "../../load/steady-questions.ts";
+import { MachinePuts } from "../../machine-puts.ts";
+import { cpuMsOf } from "../../meters/process-tree.ts";
+import type { Consul } from "../../peers/consul.ts";
+import type { Measured } from "../../report.ts";
+import { secondsOf } from "../../rounds.ts";
+import { type Case, machineOf } from "../busy/cases.ts";
+import { playAtConsul } from "../busy/others.ts";
+import type { BusyRegion } from "../busy/patina.ts";
+import { measuresOf, type Outcome } from "../busy/suite.ts";
+import { askOnce, type KnownNames } from "./names.ts";
 
 /** The names are known already, so only the asking process has to warm up. */
 const PACE = { warmUpMs: 800 };

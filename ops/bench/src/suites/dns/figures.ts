@@ -1,5 +1,5 @@
 /** Turns the rounds of all subjects into rows: today's figure, followed by the same figure of each other subject. */
-import { type Figure, figure, figureAlone, type Measured } from "../../report.js";
+import { type Figure, figure, figureAlone, type Measured } from "../../report.ts";
 
 export const TODAY = "today";
 

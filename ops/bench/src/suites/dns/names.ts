@@ -1,8 +1,8 @@
 /** The names that the cases ask for. Each server has answered them before a measurement begins. */
 import { Resolver } from "node:dns/promises";
 import { DNS_DOMAIN, succeeds, until } from "@patina/testkit";
-import type { Questions } from "../../load/steady-questions.js";
-import { askedApps } from "../busy/cases.js";
+import type { Questions } from "../../load/steady-questions.ts";
+import { askedApps } from "../busy/cases.ts";
 
 export type KnownNames = Questions["dns"];
 

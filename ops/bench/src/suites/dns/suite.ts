@@ -6,13 +6,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { seconds } from "@patina/testkit";
-import { CONSUL } from "../../peers/consul.js";
-import { COREDNS } from "../../peers/coredns.js";
-import { type Figure, unmeasured } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { CASES } from "./cases.js";
-import { figuresOf, type Sample } from "./figures.js";
-import { Subjects } from "./subjects.js";
+import { CONSUL } from "../../peers/consul.ts";
+import { COREDNS } from "../../peers/coredns.ts";
+import { type Figure, unmeasured } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { CASES } from "./cases.ts";
+import { figuresOf, type Sample } from "./figures.ts";
+import { Subjects } from "./subjects.ts";
 
 const MEMORY = "memory";
 /** The suite reports what it has after this time, so that a run fits into eleven minutes. */

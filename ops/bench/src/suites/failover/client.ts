@@ -1,7 +1,7 @@
 /** A client that never retries. It stands for one client on each surviving host, each with a round robin over its own list. */
 import { must } from "@patina/base";
 import { DEFAULT_APP, SteadyRequests } from "@patina/testkit";
-import type { FollowedList } from "./followed-list.js";
+import type { FollowedList } from "./followed-list.ts";
 
 export const APP_PORT = 8000;
 export const REQUESTS_PER_SECOND = 50;

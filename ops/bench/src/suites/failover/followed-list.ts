@@ -1,7 +1,7 @@
 /** The list that one client holds, and when each machine left it. */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { type Access, type ReadList, type Source, SOURCES } from "./sources.js";
+import { type Access, type ReadList, type Source, SOURCES } from "./sources.ts";
 
 /** The pause between two reads of a list, and so the resolution of the times. */
 const EVERY_MS = 50;

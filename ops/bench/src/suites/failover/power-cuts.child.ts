@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { Rng } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { playInSandbox } from "@patina/testkit";
-import { CONSUL } from "../../peers/consul.js";
-import { type Cut, Site } from "./site.js";
+import { CONSUL } from "../../peers/consul.ts";
+import { type Cut, Site } from "./site.ts";
 
 const [file = "", size = "", count = "", seed = ""] = process.argv.slice(2);
 

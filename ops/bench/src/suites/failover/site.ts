@@ -3,11 +3,11 @@ import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, expectThat, Fleet, type Host, type Service, succeeds, until } from "@patina/testkit";
-import { startBareHttpOn } from "../../peers/bare-http.js";
-import { ConsulCluster } from "../../peers/consul-cluster.js";
-import { APP_PORT, startClient } from "./client.js";
-import { FollowedList } from "./followed-list.js";
-import type { Source } from "./sources.js";
+import { startBareHttpOn } from "../../peers/bare-http.ts";
+import { ConsulCluster } from "../../peers/consul-cluster.ts";
+import { APP_PORT, startClient } from "./client.ts";
+import { FollowedList } from "./followed-list.ts";
+import type { Source } from "./sources.ts";
 
 const REGION = "iad";
 const WITHIN_MS = 120_000;

@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { parseAddress } from "@patina/system";
 import { DEFAULT_APP, DNS_DOMAIN, type Host, PROBES } from "@patina/testkit";
 import { decode, encode, type OptAnswer } from "dns-packet";
-import { consulDnsOf, consulUrlOf } from "../../peers/consul-cluster.js";
-import { CONSUL_DOMAIN } from "../../peers/consul.js";
+import { consulDnsOf, consulUrlOf } from "../../peers/consul-cluster.ts";
+import { CONSUL_DOMAIN } from "../../peers/consul.ts";
 
 const DNS_WITHIN_MS = 1000;
 const STREAM_BEGINS_WITHIN_MS = 10_000;

@@ -5,12 +5,12 @@ import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { expectThat, runInSandbox, whyNoRealNetwork } from "@patina/testkit";
-import { CONSUL } from "../../peers/consul.js";
-import { type Figure, figure, type Goal, type Measured, unmeasured } from "../../report.js";
-import type { Suite } from "../suite.js";
-import { REQUESTS_PER_SECOND } from "./client.js";
-import type { Cut } from "./site.js";
-import type { Source } from "./sources.js";
+import { CONSUL } from "../../peers/consul.ts";
+import { type Figure, figure, type Goal, type Measured, unmeasured } from "../../report.ts";
+import type { Suite } from "../suite.ts";
+import { REQUESTS_PER_SECOND } from "./client.ts";
+import type { Cut } from "./site.ts";
+import type { Source } from "./sources.ts";
 
 const POWER_CUTS = fileURLToPath(new URL("./power-cuts.child.js", import.meta.url));
 const FULL = { sizes: [3, 10], cuts: 7 };

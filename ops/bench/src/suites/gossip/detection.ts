@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { Fleet, NO_CHECKPOINTS, until } from "@patina/testkit";
-import { SERF, SerfCluster } from "../../peers/serf.js";
-import { type Figure, figure, unmeasured } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { usersRegion } from "../../subjects/users-region.js";
+import { SERF, SerfCluster } from "../../peers/serf.ts";
+import { type Figure, figure, unmeasured } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { usersRegion } from "../../subjects/users-region.ts";
 
 const DIES_WITHIN_MS = 60_000;
 const FULL = { size: 10, rounds: 3 };

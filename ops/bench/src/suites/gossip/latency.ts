@@ -5,14 +5,14 @@
  */
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { type Delivery, LOST_AFTER_MS, pacedLatencies, within } from "../../pacing.js";
-import { ETCD_SERVER, EtcdCluster } from "../../peers/etcd.js";
-import { NATS_SERVER, NatsCluster } from "../../peers/nats.js";
-import { MinimalPipeline } from "../../subjects/minimal-pipeline.js";
-import { RealAgents } from "../../subjects/real-agents.js";
-import { type Figure, figure, type Measured, unmeasured } from "../../report.js";
-import { interleave, percentile, type Turn } from "../../rounds.js";
-import type { SuiteOptions } from "../suite.js";
+import { type Delivery, LOST_AFTER_MS, pacedLatencies, within } from "../../pacing.ts";
+import { ETCD_SERVER, EtcdCluster } from "../../peers/etcd.ts";
+import { NATS_SERVER, NatsCluster } from "../../peers/nats.ts";
+import { MinimalPipeline } from "../../subjects/minimal-pipeline.ts";
+import { RealAgents } from "../../subjects/real-agents.ts";
+import { type Figure, figure, type Measured, unmeasured } from "../../report.ts";
+import { interleave, percentile, type Turn } from "../../rounds.ts";
+import type { SuiteOptions } from "../suite.ts";
 
 const VALUE_BYTES = 400;
 const AGENTS = "put at an agent → seen at another";

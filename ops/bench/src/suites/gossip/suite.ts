@@ -1,9 +1,9 @@
 /** All measurements of gossip. */
-import type { Figure } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { corrosionFigures } from "./beside-corrosion.js";
-import { detectionFigures } from "./detection.js";
-import { latencyFigures } from "./latency.js";
+import type { Figure } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { corrosionFigures } from "./beside-corrosion.ts";
+import { detectionFigures } from "./detection.ts";
+import { latencyFigures } from "./latency.ts";
 
 export async function gossipSuite(options: SuiteOptions): Promise<Figure[]> {
   const figures: Figure[] = [];

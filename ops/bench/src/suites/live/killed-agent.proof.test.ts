@@ -6,9 +6,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Follower } from "@patina/queries/testing";
 import { until } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { withScratch } from "../../scratch.js";
-import type { SqlClient, SqlStatement } from "../../subjects/sql-client.js";
-import { SqlAgents } from "../../subjects/sql-agents.js";
+import { withScratch } from "../../scratch.ts";
+import type { SqlClient, SqlStatement } from "../../subjects/sql-client.ts";
+import { SqlAgents } from "../../subjects/sql-agents.ts";
 
 /** `PATINA_PROOF=10 npm test -- killed-agent.proof` kills it ten times. */
 const KILLS = Number(process.env["PATINA_PROOF"] ?? 1);

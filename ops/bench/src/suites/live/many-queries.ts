@@ -1,7 +1,7 @@
 /** A thousand live queries `WHERE app = …` at one agent, while another agent changes rows that each concern one of them. */
-import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
-import { APPS, putMachine, type SqlAgents } from "../../subjects/sql-agents.js";
-import { NumberedWrites, type Reading, spreadOf } from "./readings.js";
+import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.ts";
+import { APPS, putMachine, type SqlAgents } from "../../subjects/sql-agents.ts";
+import { NumberedWrites, type Reading, spreadOf } from "./readings.ts";
 
 /** More than the writes of one turn, so that no change hides another. */
 const ROWS = 10_000;

@@ -1,9 +1,9 @@
 /** What one round has measured, and the rounds together. */
-import { Arrivals } from "../../meters/arrivals.js";
-import { pacedLatencies } from "../../pacing.js";
-import type { Measured } from "../../report.js";
-import { percentile } from "../../rounds.js";
-import type { SqlClient, SqlStatement } from "../../subjects/sql-client.js";
+import { Arrivals } from "../../meters/arrivals.ts";
+import { pacedLatencies } from "../../pacing.ts";
+import type { Measured } from "../../report.ts";
+import { percentile } from "../../rounds.ts";
+import type { SqlClient, SqlStatement } from "../../subjects/sql-client.ts";
 
 export type Reading = readonly [name: string, unit: string, value: number];
 

@@ -1,12 +1,12 @@
 /** Live queries at one agent, with writes at another: many small ones, and joins and aggregates of large tables. */
 import { setTimeout as delay } from "node:timers/promises";
-import { LOST_AFTER_MS, within } from "../../pacing.js";
-import { type Figure, figure, figureAlone } from "../../report.js";
-import type { SqlStatement } from "../../subjects/sql-client.js";
-import { putMachine, SqlAgents, WORKERS } from "../../subjects/sql-agents.js";
-import type { SuiteOptions } from "../suite.js";
-import { manyQueries } from "./many-queries.js";
-import { measuredOf, NumberedWrites, type Reading, spreadOf } from "./readings.js";
+import { LOST_AFTER_MS, within } from "../../pacing.ts";
+import { type Figure, figure, figureAlone } from "../../report.ts";
+import type { SqlStatement } from "../../subjects/sql-client.ts";
+import { putMachine, SqlAgents, WORKERS } from "../../subjects/sql-agents.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { manyQueries } from "./many-queries.ts";
+import { measuredOf, NumberedWrites, type Reading, spreadOf } from "./readings.ts";
 
 const FULL = { rounds: 3, seconds: 5, rows: 100_000, changes: 40 };
 const QUICK = { rounds: 1, seconds: 0.5, rows: 5000, changes: 3 };

@@ -2,11 +2,11 @@
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import type { Fleet, Host } from "@patina/testkit";
-import { within } from "../../pacing.js";
-import { type Figure, figureAlone } from "../../report.js";
-import { FAR, NEAR } from "./apps.js";
-import type { Stage } from "./contenders.js";
-import { ROUND_TRIP_MS } from "./far-app.js";
+import { within } from "../../pacing.ts";
+import { type Figure, figureAlone } from "../../report.ts";
+import { FAR, NEAR } from "./apps.ts";
+import type { Stage } from "./contenders.ts";
+import { ROUND_TRIP_MS } from "./far-app.ts";
 
 /** What a change may take beyond its way. */
 const CHANGE_EXTRA_MS = 20;

@@ -1,9 +1,9 @@
 /** Who is asked what, and with whom each is compared. */
 import { DNS_DOMAIN, type Host } from "@patina/testkit";
-import type { DnsTarget, HttpTarget } from "../../load/generators.js";
-import type { BareHttp } from "../../peers/bare-http.js";
-import { type Consul, CONSUL_DOMAIN } from "../../peers/consul.js";
-import { type Access, endpointsPath, MANY } from "./apps.js";
+import type { DnsTarget, HttpTarget } from "../../load/generators.ts";
+import type { BareHttp } from "../../peers/bare-http.ts";
+import { type Consul, CONSUL_DOMAIN } from "../../peers/consul.ts";
+import { type Access, endpointsPath, MANY } from "./apps.ts";
 
 export interface Contender {
   readonly name: string;

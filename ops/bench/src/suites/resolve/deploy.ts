@@ -2,11 +2,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { Fleet, type Host, until } from "@patina/testkit";
-import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
-import { type Figure, figure, figureAlone } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { accessTo, follow, NEAR, startApps } from "./apps.js";
-import { addressOf, ImitatedWorker } from "./imitated-worker.js";
+import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.ts";
+import { type Figure, figure, figureAlone } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { accessTo, follow, NEAR, startApps } from "./apps.ts";
+import { addressOf, ImitatedWorker } from "./imitated-worker.ts";
 
 const FULL = { workers: 2000, apps: 2000, machines: 10_000, seconds: 20 };
 const QUICK = { workers: 100, apps: 200, machines: 1000, seconds: 3 };

@@ -1,9 +1,9 @@
 /** What a worker's clients notice of the distance to an app's region. */
 import { isInstalled } from "@patina/base/testing";
-import { type Load, loadHttp, WRK } from "../../load/generators.js";
-import { type Figure, figureAlone } from "../../report.js";
-import { endpointsPath } from "./apps.js";
-import type { Stage } from "./contenders.js";
+import { type Load, loadHttp, WRK } from "../../load/generators.ts";
+import { type Figure, figureAlone } from "../../report.ts";
+import { endpointsPath } from "./apps.ts";
+import type { Stage } from "./contenders.ts";
 
 export const ROUND_TRIP_MS = 150;
 

@@ -1,6 +1,6 @@
 /** What a worker does on its link, without keeping any app: it follows, asks, and confirms. Thousands of real ones would not fit on one host. */
 import { WebSocket } from "ws";
-import type { Access } from "./apps.js";
+import type { Access } from "./apps.ts";
 
 const ASK_EVERY_MS = 500;
 const REDIAL_MS = 1000;

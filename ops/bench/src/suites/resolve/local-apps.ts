@@ -3,11 +3,11 @@
  * one of which makes half of the apps local.
  */
 import { buildRelease, DNS_DOMAIN, Fleet, outputOf } from "@patina/testkit";
-import type { Figure } from "../../report.js";
-import type { Suite } from "../suite.js";
-import { accessTo, endpointsPath, FEW, follow, NEAR, startApps } from "./apps.js";
-import type { Contender } from "./contenders.js";
-import { rateFigures } from "./rates.js";
+import type { Figure } from "../../report.ts";
+import type { Suite } from "../suite.ts";
+import { accessTo, endpointsPath, FEW, follow, NEAR, startApps } from "./apps.ts";
+import type { Contender } from "./contenders.ts";
+import { rateFigures } from "./rates.ts";
 
 const FULL = { apps: 1000, rounds: 7, durationMs: 1000 };
 const QUICK = { apps: 50, rounds: 1, durationMs: 400 };

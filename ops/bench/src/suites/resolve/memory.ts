@@ -4,11 +4,11 @@
  */
 import { isInstalled } from "@patina/base/testing";
 import { DNS_DOMAIN, Fleet, type Host } from "@patina/testkit";
-import { DNSPERF, loadDns } from "../../load/generators.js";
-import { memoryMibOf } from "../../meters/process-tree.js";
-import { type Figure, figure, figureAlone, unmeasured } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { accessTo, FEW, follow, NEAR, startApps } from "./apps.js";
+import { DNSPERF, loadDns } from "../../load/generators.ts";
+import { memoryMibOf } from "../../meters/process-tree.ts";
+import { type Figure, figure, figureAlone, unmeasured } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { accessTo, FEW, follow, NEAR, startApps } from "./apps.ts";
 
 const FULL = { apps: 100_000, names: 1_000_000 };
 const QUICK = { apps: 2000, names: 20_000 };

@@ -1,11 +1,11 @@
 /** Answers a second of all contenders in turns, and the processor time of an answer, which other load disturbs less. */
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { type Answered, DNSPERF, type Load, loadDns, loadHttp, WRK } from "../../load/generators.js";
-import { cpuMsOf } from "../../meters/process-tree.js";
-import { type Figure, figure, figureAlone, type Measured, unmeasured } from "../../report.js";
-import { interleave, type RoundOptions } from "../../rounds.js";
-import type { Contender } from "./contenders.js";
+import { type Answered, DNSPERF, type Load, loadDns, loadHttp, WRK } from "../../load/generators.ts";
+import { cpuMsOf } from "../../meters/process-tree.ts";
+import { type Figure, figure, figureAlone, type Measured, unmeasured } from "../../report.ts";
+import { interleave, type RoundOptions } from "../../rounds.ts";
+import type { Contender } from "./contenders.ts";
 
 type Turn = Answered & { readonly cpuMs: number };
 type Results = Readonly<Record<string, readonly Turn[]>>;

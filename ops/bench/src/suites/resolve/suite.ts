@@ -6,16 +6,16 @@
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { Fleet } from "@patina/testkit";
-import { startBareHttp } from "../../peers/bare-http.js";
-import { CONSUL, startConsul } from "../../peers/consul.js";
-import { Servers } from "../../peers/servers.js";
-import { type Figure, unmeasured } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
-import { accessTo, endpointsPath, FAR, FEW, follow, MANY, NEAR, startApps } from "./apps.js";
-import { farChangeFigure, frozenFigure } from "./changes.js";
-import { contendersOf, type Stage } from "./contenders.js";
-import { latencyFigures, ROUND_TRIP_MS } from "./far-app.js";
-import { rateFigures } from "./rates.js";
+import { startBareHttp } from "../../peers/bare-http.ts";
+import { CONSUL, startConsul } from "../../peers/consul.ts";
+import { Servers } from "../../peers/servers.ts";
+import { type Figure, unmeasured } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { accessTo, endpointsPath, FAR, FEW, follow, MANY, NEAR, startApps } from "./apps.ts";
+import { farChangeFigure, frozenFigure } from "./changes.ts";
+import { contendersOf, type Stage } from "./contenders.ts";
+import { latencyFigures, ROUND_TRIP_MS } from "./far-app.ts";
+import { rateFigures } from "./rates.ts";
 
 const FULL = { small: 2000, large: 50, far: 500, rounds: 5, changes: 40 };
 const QUICK = { small: 200, large: 5, far: 50, rounds: 1, changes: 6 };

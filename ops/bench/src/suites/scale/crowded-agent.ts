@@ -2,12 +2,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { openAuthorityDir } from "@patina/provisioning";
 import { ExpectationFailed, Fleet } from "@patina/testkit";
-import { type Cost, costOf } from "../../meters/cost.js";
-import { type Figure, figure, unmeasured } from "../../report.js";
-import { Crowd } from "../../subjects/crowd/crowd.js";
-import type { SuiteOptions } from "../suite.js";
-import { shareOf } from "./real-region.js";
-import { regionOf, type Release, releases, TODAY } from "./releases.js";
+import { type Cost, costOf } from "../../meters/cost.ts";
+import { type Figure, figure, unmeasured } from "../../report.ts";
+import { Crowd } from "../../subjects/crowd/crowd.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { shareOf } from "./real-region.ts";
+import { regionOf, type Release, releases, TODAY } from "./releases.ts";
 
 interface Size {
   readonly members: number;

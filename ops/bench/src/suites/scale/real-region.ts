@@ -1,13 +1,13 @@
 /** What real agents of one region cost: idle, and for each change that another one writes. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Fleet } from "@patina/testkit";
-import { MachinePuts } from "../../machine-puts.js";
-import { type Cost, costOf } from "../../meters/cost.js";
-import { closedLoopRate, pacedLatencies } from "../../pacing.js";
-import { type Figure, figure, figureAlone } from "../../report.js";
-import { interleave } from "../../rounds.js";
-import type { SuiteOptions } from "../suite.js";
-import { BASELINE, besideRelease, regionOf, type Release, releases, TODAY } from "./releases.js";
+import { MachinePuts } from "../../machine-puts.ts";
+import { type Cost, costOf } from "../../meters/cost.ts";
+import { closedLoopRate, pacedLatencies } from "../../pacing.ts";
+import { type Figure, figure, figureAlone } from "../../report.ts";
+import { interleave } from "../../rounds.ts";
+import type { SuiteOptions } from "../suite.ts";
+import { BASELINE, besideRelease, regionOf, type Release, releases, TODAY } from "./releases.ts";
 
 const PER_SECOND = 500;
 const IN_FLIGHT = 64;

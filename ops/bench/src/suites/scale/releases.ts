@@ -1,7 +1,7 @@
 /** The two releases that the suite compares. */
 import { buildRelease, type FleetOptions, hasRelease, NO_CHECKPOINTS } from "@patina/testkit";
-import { type Figure, figure, type Goal } from "../../report.js";
-import { usersRegion } from "../../subjects/users-region.js";
+import { type Figure, figure, type Goal } from "../../report.ts";
+import { usersRegion } from "../../subjects/users-region.ts";
 
 export interface Release {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** What a worker pays for Patina, beside a fixed baseline release. The parts can also be run alone. */
-import type { Suite } from "../suite.js";
-import { crowdFigures } from "./crowded-agent.js";
-import { manyAgentsFigures, threeAgentsFigures } from "./real-region.js";
+import type { Suite } from "../suite.ts";
+import { crowdFigures } from "./crowded-agent.ts";
+import { manyAgentsFigures, threeAgentsFigures } from "./real-region.ts";
 
 export const scaleParts: ReadonlyMap<string, Suite> = new Map([
   ["scale-three", threeAgentsFigures],

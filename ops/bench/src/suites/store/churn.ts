@@ -8,10 +8,10 @@ import { join } from "node:path";
 import { defaultAgentConfig } from "@patina/replication";
 import { type Hlc, hlcFromMs, type RowWrite } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
-import { AgentStore, commitOne, unlessBusy } from "../../subjects/databases.js";
-import { type Machine, Machines } from "../../subjects/machines.js";
-import { type Figure, figure, figureAlone } from "../../report.js";
-import type { SuiteOptions } from "../suite.js";
+import { AgentStore, commitOne, unlessBusy } from "../../subjects/databases.ts";
+import { type Machine, Machines } from "../../subjects/machines.ts";
+import { type Figure, figure, figureAlone } from "../../report.ts";
+import type { SuiteOptions } from "../suite.ts";
 
 const FULL = { live: 10_000, warmUp: 10_000, cycles: 1_000_000 };
 const QUICK = { live: 500, warmUp: 2000, cycles: 6000 };

@@ -10,8 +10,8 @@ import {
   loadStore,
   openStore,
   WalCheckpoints,
-} from "../../subjects/databases.js";
-import type { Machines } from "../../subjects/machines.js";
+} from "../../subjects/databases.ts";
+import type { Machines } from "../../subjects/machines.ts";
 
 export type Databases = Awaited<ReturnType<typeof openDatabases>>;
 

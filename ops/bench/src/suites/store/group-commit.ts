@@ -3,13 +3,13 @@
  * without HTTP.
  */
 import { join } from "node:path";
-import { startAgent } from "../../subjects/agent.js";
-import { BUSY_ATTEMPTS, isBusy, rowsWrite } from "../../subjects/databases.js";
-import { Machines } from "../../subjects/machines.js";
-import { closedLoopRate } from "../../pacing.js";
-import { type Figure, figure, type Measured } from "../../report.js";
-import { interleave } from "../../rounds.js";
-import type { SuiteOptions } from "../suite.js";
+import { startAgent } from "../../subjects/agent.ts";
+import { BUSY_ATTEMPTS, isBusy, rowsWrite } from "../../subjects/databases.ts";
+import { Machines } from "../../subjects/machines.ts";
+import { closedLoopRate } from "../../pacing.ts";
+import { type Figure, figure, type Measured } from "../../report.ts";
+import { interleave } from "../../rounds.ts";
+import type { SuiteOptions } from "../suite.ts";
 
 const MACHINES = 1000;
 const WRITERS = 64;

@@ -2,11 +2,11 @@
 import { join } from "node:path";
 import { must, Ranges, type RowWrite } from "@patina/base";
 import type { ReplicatedDatabase } from "@patina/database";
-import { AgentStore, commitOne, rowsWrite } from "../../subjects/databases.js";
-import { Machines, MACHINES_SCHEMA } from "../../subjects/machines.js";
-import { type Figure, figure, figureAlone } from "../../report.js";
-import { secondsOf } from "../../rounds.js";
-import type { SuiteOptions } from "../suite.js";
+import { AgentStore, commitOne, rowsWrite } from "../../subjects/databases.ts";
+import { Machines, MACHINES_SCHEMA } from "../../subjects/machines.ts";
+import { type Figure, figure, figureAlone } from "../../report.ts";
+import { secondsOf } from "../../rounds.ts";
+import type { SuiteOptions } from "../suite.ts";
 
 const FULL = { rows: 1_000_000, rounds: 3 };
 const QUICK = { rows: 30_000, rounds: 1 };

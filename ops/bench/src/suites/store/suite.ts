@@ -1,13 +1,13 @@
 /** All measurements of the store, with one file for each subject. */
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Figure } from "../../report.js";
-import type { Suite, SuiteOptions } from "../suite.js";
-import { churnFigures } from "./churn.js";
-import { groupCommitFigures } from "./group-commit.js";
-import { loopDelayFigures } from "./loop-delay.js";
-import { schemaChangeFigures } from "./schema-change.js";
-import { measureThroughput, throughputFigures, type ThroughputSizes } from "./throughput.js";
+import type { Figure } from "../../report.ts";
+import type { Suite, SuiteOptions } from "../suite.ts";
+import { churnFigures } from "./churn.ts";
+import { groupCommitFigures } from "./group-commit.ts";
+import { loopDelayFigures } from "./loop-delay.ts";
+import { schemaChangeFigures } from "./schema-change.ts";
+import { measureThroughput, throughputFigures, type ThroughputSizes } from "./throughput.ts";
 
 const FULL: ThroughputSizes = { rows: 100_000, transactions: 400, singles: 1000, rounds: 4 };
 const QUICK: ThroughputSizes = { rows: 10_000, transactions: 15, singles: 100, rounds: 2 };

@@ -6,12 +6,12 @@
  * where commits restart the log, which the goals refer to; and with the same kind of thread.
  */
 import { assert, type Change, must, type Rng } from "@patina/base";
-import { commitOne, rowsWrite, statementsWrite, unlessBusy, type WalCheckpoints } from "../../subjects/databases.js";
-import { type Machine, Machines } from "../../subjects/machines.js";
-import { type Comparison, type Figure, figure, type Measured } from "../../report.js";
-import { interleave } from "../../rounds.js";
-import { type Databases, openDatabases } from "./databases.js";
-import { writingRate } from "./writing.js";
+import { commitOne, rowsWrite, statementsWrite, unlessBusy, type WalCheckpoints } from "../../subjects/databases.ts";
+import { type Machine, Machines } from "../../subjects/machines.ts";
+import { type Comparison, type Figure, figure, type Measured } from "../../report.ts";
+import { interleave } from "../../rounds.ts";
+import { type Databases, openDatabases } from "./databases.ts";
+import { writingRate } from "./writing.ts";
 
 const ROWS_PER_TRANSACTION = 100;
 

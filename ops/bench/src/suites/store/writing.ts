@@ -1,6 +1,6 @@
 /** Writes like an agent: after every transaction, the thread is free for a moment and maintenance has its turn. */
 import { setImmediate } from "node:timers/promises";
-import type { WalCheckpoints } from "../../subjects/databases.js";
+import type { WalCheckpoints } from "../../subjects/databases.ts";
 
 /** A database with its log, and the maintenance of a store. */
 interface Side {

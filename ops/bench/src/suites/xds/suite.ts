@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { missingPrograms } from "@patina/base/testing";
 import { expectThat, Fleet, KUBERNETES_PROGRAMS, runInSandbox, until, whyNoSandbox, XdsClient } from "@patina/testkit";
-import { type Figure, figure, unmeasured } from "../../report.js";
-import type { Suite } from "../suite.js";
+import { type Figure, figure, unmeasured } from "../../report.ts";
+import type { Suite } from "../suite.ts";
 
 const POD_TO_ENVOY = fileURLToPath(new URL("./pod-to-envoy.child.js", import.meta.url));
 const MACHINES = 40;

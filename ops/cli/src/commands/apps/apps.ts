@@ -14,15 +14,15 @@ import {
 } from "@patina/health";
 import { agentsOf, bestQueryTargets, findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../../operations/destructive.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.js";
-import { TIME_HELP } from "../../options/typed-times.js";
-import { counted, note, print, renderTable } from "../../output.js";
-import { addExplain } from "./explain.js";
-import { addHistory } from "./history.js";
-import { addLocal } from "./local.js";
-import { resolveApp, watchApp } from "./resolve.js";
+import { pc } from "../../colours.ts";
+import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../../operations/destructive.ts";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { TIME_HELP } from "../../options/typed-times.ts";
+import { counted, note, print, renderTable } from "../../output.ts";
+import { addExplain } from "./explain.ts";
+import { addHistory } from "./history.ts";
+import { addLocal } from "./local.ts";
+import { resolveApp, watchApp } from "./resolve.ts";
 
 export function addApps(program: Command): void {
   const apps = program.command("apps");

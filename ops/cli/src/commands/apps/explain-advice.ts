@@ -10,8 +10,8 @@
 import { printable } from "@patina/base";
 import { type ContainerLabel, DEPLOY_PAUSE_MS, type Endpoint, WEIGHTS } from "@patina/endpoints";
 import { causeText, count, shellWord } from "@patina/health";
-import { descriptionOf, type ExplainFacts, type LocalLookup } from "./explain-facts.js";
-import { type Disruption, disruptionIn, type NextStep, RECENT_MS } from "./explain-undo.js";
+import { descriptionOf, type ExplainFacts, type LocalLookup } from "./explain-facts.ts";
+import { type Disruption, disruptionIn, type NextStep, RECENT_MS } from "./explain-undo.ts";
 
 export interface Advice extends Verdict {
   readonly next: readonly NextStep[];

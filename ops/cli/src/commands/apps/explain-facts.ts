@@ -10,9 +10,9 @@ import { AppError, appNameProblem, asAppError, messageOf, printable } from "@pat
 import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
 import { CALLER_UNKNOWN, type Endpoint, type History, mergeHistories } from "@patina/endpoints";
 import { findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
-import { note } from "../../output.js";
-import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.js";
-import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.js";
+import { note } from "../../output.ts";
+import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.ts";
+import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.ts";
 
 export interface ExplainFacts extends Explanation {
   /** How the app's traffic is split between regions and machines. */

@@ -5,8 +5,8 @@
 import { printable } from "@patina/base";
 import { type FindingName, findingsOfCluster } from "@patina/health";
 import { entryAgentsOf, type Fleet, findAgent, GLOBAL_CLUSTER } from "@patina/operator";
-import { fetchIndirectReports } from "../status/indirect.js";
-import type { NextStep } from "./explain-undo.js";
+import { fetchIndirectReports } from "../status/indirect.ts";
+import type { NextStep } from "./explain-undo.ts";
 
 const OF_REGISTRARS: readonly string[] = ["silent-registrar", "registrar-problems"] satisfies FindingName[];
 const NAMED_MAX = 3;

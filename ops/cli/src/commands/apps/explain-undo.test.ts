@@ -1,8 +1,8 @@
 /** The undo that `apps explain` suggests after different mistakes. */
 import type { MachineState } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import type { ExplainFacts } from "./explain-facts.js";
-import { disruptionIn } from "./explain-undo.js";
+import type { ExplainFacts } from "./explain-facts.ts";
+import { disruptionIn } from "./explain-undo.ts";
 
 /** Each write is `SECOND ID [STATE [HOST]]`, and follows the start of `a` and `b`. Without a state, it deletes the machine. */
 function after(writes: string) {

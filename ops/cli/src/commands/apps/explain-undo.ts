@@ -19,8 +19,8 @@ import {
   WORKER_SOURCES,
 } from "@patina/endpoints";
 import { ago, changedText, duration } from "@patina/health";
-import { shellQuoteSql } from "../../help/suggestions.js";
-import type { ExplainFacts } from "./explain-facts.js";
+import { shellQuoteSql } from "../../help/suggestions.ts";
+import type { ExplainFacts } from "./explain-facts.ts";
 
 /** What `patina apps explain` shows about a disruption. */
 export interface Disruption {

@@ -7,15 +7,15 @@ import { changeTextWithWeights, type Endpoint, formatAddress, statusText } from 
 import { ago, duration } from "@patina/health";
 import { systemNow } from "@patina/system";
 import type { Command, CommandOptions } from "commander";
-import { pc } from "../../colours.js";
-import { addFleetFlagInText, addFleetFlag } from "../../help/suggestions.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.js";
-import { counted, print, renderTable } from "../../output.js";
-import { type Table, withContainers } from "./container-columns.js";
-import { type Advice, adviseOn, isOnUnreachableWorker, isUnreachableRegion } from "./explain-advice.js";
-import { descriptionOf, type ExplainFacts, type ExplainQuestion, gatherFacts, HISTORY_DAYS } from "./explain-facts.js";
-import { registrarSteps } from "./explain-registrars.js";
-import { beforeAndAfter } from "./history.js";
+import { pc } from "../../colours.ts";
+import { addFleetFlagInText, addFleetFlag } from "../../help/suggestions.ts";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { counted, print, renderTable } from "../../output.ts";
+import { type Table, withContainers } from "./container-columns.ts";
+import { type Advice, adviseOn, isOnUnreachableWorker, isUnreachableRegion } from "./explain-advice.ts";
+import { descriptionOf, type ExplainFacts, type ExplainQuestion, gatherFacts, HISTORY_DAYS } from "./explain-facts.ts";
+import { registrarSteps } from "./explain-registrars.ts";
+import { beforeAndAfter } from "./history.ts";
 
 export function addExplain(parent: Command, options?: CommandOptions): void {
   withCommon(

@@ -9,11 +9,11 @@ import { API } from "@patina/contract";
 import { changeTextWithWeights, type HistoryChange, type HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.js";
-import { TIME_HELP, parseTimeForApi } from "../../options/typed-times.js";
-import { note, print, renderTable } from "../../output.js";
-import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.js";
-import { withContainers } from "./container-columns.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { TIME_HELP, parseTimeForApi } from "../../options/typed-times.ts";
+import { note, print, renderTable } from "../../output.ts";
+import { queryHistoryWithFallback, hasNoGaps } from "../../steps/ask-journals.ts";
+import { withContainers } from "./container-columns.ts";
 
 interface HistoryFlags extends CommonOptions {
   readonly since: string;

@@ -9,11 +9,11 @@ import { LOCAL_PATTERN, LocalApps } from "@patina/endpoints";
 import { shortList } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import type { Command } from "commander";
-import { pc } from "../../colours.js";
-import { withAuditLogging } from "../../operations/operation.js";
-import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.js";
-import { note, print, renderTable } from "../../output.js";
-import { wellConnectedAgent } from "../../steps/draining.js";
+import { pc } from "../../colours.ts";
+import { withAuditLogging } from "../../operations/operation.ts";
+import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { note, print, renderTable } from "../../output.ts";
+import { wellConnectedAgent } from "../../steps/draining.ts";
 
 /** A cluster's patterns, or the reason why they are unknown or unchanged. */
 type Outcome = { readonly cluster: string } & ({ readonly patterns: readonly string[] } | { readonly error: string });

@@ -21,12 +21,12 @@ import {
 } from "@patina/endpoints";
 import { explainCommand } from "@patina/health";
 import { entryAgentOf, type Fleet } from "@patina/operator";
-import { pc } from "../../colours.js";
-import { addFleetFlag } from "../../help/suggestions.js";
-import { type CommonOptions, loadFleetForReading } from "../../options/options.js";
-import { note, print, printJson, printText, renderTable } from "../../output.js";
-import { resolvePast } from "./history.js";
-import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.js";
+import { pc } from "../../colours.ts";
+import { addFleetFlag } from "../../help/suggestions.ts";
+import { type CommonOptions, loadFleetForReading } from "../../options/options.ts";
+import { note, print, printJson, printText, renderTable } from "../../output.ts";
+import { resolvePast } from "./history.ts";
+import { resolvingAgent, type ResolvingAgent } from "./resolving-agent.ts";
 
 interface ResolveFlags extends CommonOptions {
   readonly near?: string;

@@ -15,8 +15,8 @@ import {
   isUnreachable,
   mapLimited,
 } from "@patina/operator";
-import { pc } from "../../colours.js";
-import { note } from "../../output.js";
+import { pc } from "../../colours.ts";
+import { note } from "../../output.ts";
 
 const TIMEOUT_MS = 5000;
 /** The worker with the highest rank is chosen. Each endpoint adds one if the app runs in the worker's own region. */

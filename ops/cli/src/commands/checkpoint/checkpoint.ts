@@ -16,11 +16,11 @@ import { entryAgentOf, entryAgentsOf, type Fleet, isLocalSocket } from "@patina/
 import { namedStore, openFleetStore } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { withSavedSecrets } from "../../contexts/directory-store.js";
-import { loadFleet, loadFleetForReading } from "../../options/options.js";
-import { checkpointArgument } from "../../options/typed-times.js";
-import { note, print, renderTable, seconds } from "../../output.js";
+import { pc } from "../../colours.ts";
+import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { loadFleet, loadFleetForReading } from "../../options/options.ts";
+import { checkpointArgument } from "../../options/typed-times.ts";
+import { note, print, renderTable, seconds } from "../../output.ts";
 import {
   backupStatusOf,
   type ClusterFlags,
@@ -29,12 +29,12 @@ import {
   findCheckpoint,
   findClusterAgent,
   withClusterOptions,
-} from "./clusters.js";
-import { addCheckpointExport } from "./export.js";
-import { addCheckpointKeys } from "./keys.js";
-import { addCheckpointPrune } from "./prune.js";
-import { addCheckpointAdopt, addCheckpointDoctor, addCheckpointPolicy, addCheckpointShare } from "./store.js";
-import { addCheckpointDrill, drill, verify } from "./verify.js";
+} from "./clusters.ts";
+import { addCheckpointExport } from "./export.ts";
+import { addCheckpointKeys } from "./keys.ts";
+import { addCheckpointPrune } from "./prune.ts";
+import { addCheckpointAdopt, addCheckpointDoctor, addCheckpointPolicy, addCheckpointShare } from "./store.ts";
+import { addCheckpointDrill, drill, verify } from "./verify.ts";
 
 export function addCheckpoint(program: Command): void {
   const checkpoint = program.command("checkpoint");

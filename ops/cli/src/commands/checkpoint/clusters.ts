@@ -11,7 +11,7 @@ import { type Answer, API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { namedStore, openFleetStore } from "@patina/restore";
 import type { Command } from "commander";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.js";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
 
 export interface ClusterFlags extends CommonOptions {
   readonly region?: string;

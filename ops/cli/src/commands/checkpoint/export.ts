@@ -5,12 +5,12 @@
  */
 import { exportCheckpoint, removeOwnTempDirs } from "@patina/restore";
 import { type Command, Option } from "commander";
-import { withSavedSecrets } from "../../contexts/directory-store.js";
-import { removeOnInterrupt } from "../../operations/interruption.js";
-import { outputOption } from "../../options/output-option.js";
-import { globalOption } from "../../options/region-option.js";
-import { checkpointArgument } from "../../options/typed-times.js";
-import { note, type OutputFormat, print, renderTable } from "../../output.js";
+import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { removeOnInterrupt } from "../../operations/interruption.ts";
+import { outputOption } from "../../options/output-option.ts";
+import { globalOption } from "../../options/region-option.ts";
+import { checkpointArgument } from "../../options/typed-times.ts";
+import { note, type OutputFormat, print, renderTable } from "../../output.ts";
 
 interface ExportFlags {
   readonly region: string;

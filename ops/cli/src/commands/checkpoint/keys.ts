@@ -40,15 +40,15 @@ import {
 } from "@patina/restore";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
-import { withSavedSecrets } from "../../contexts/directory-store.js";
-import { fleetInFiles } from "../../contexts/fleet-files.js";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { setTargetFleet } from "../../operations/target-fleet.js";
-import { type CommonOptions, loadFleet, loadSpecifiedFleet, withCommon } from "../../options/options.js";
-import { globalOption } from "../../options/region-option.js";
-import { note } from "../../output.js";
-import { type ClusterFlags, clustersOf } from "./clusters.js";
+import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { fleetInFiles } from "../../contexts/fleet-files.ts";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { setTargetFleet } from "../../operations/target-fleet.ts";
+import { type CommonOptions, loadFleet, loadSpecifiedFleet, withCommon } from "../../options/options.ts";
+import { globalOption } from "../../options/region-option.ts";
+import { note } from "../../output.ts";
+import { type ClusterFlags, clustersOf } from "./clusters.ts";
 
 interface RotateFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly region?: string;

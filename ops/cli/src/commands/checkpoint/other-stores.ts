@@ -3,7 +3,7 @@ import { AppError } from "@patina/base";
 import { type FleetStore, type Probe, probeAccess, untestedAccess } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER, isSameStore, placeOfStore } from "@patina/operator";
 import { namedStore } from "@patina/restore";
-import { savedVariablesFor, usesSavedCredentials } from "../../contexts/directory-store.js";
+import { savedVariablesFor, usesSavedCredentials } from "../../contexts/directory-store.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 

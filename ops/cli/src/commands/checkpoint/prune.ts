@@ -9,18 +9,18 @@ import type { Fleet } from "@patina/operator";
 import { findRunningAgents, openFleetStore } from "@patina/restore";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { storeOwnershipEvidence } from "../../contexts/claimant.js";
+import { pc } from "../../colours.ts";
+import { storeOwnershipEvidence } from "../../contexts/claimant.ts";
 import {
   withDestructiveOptions,
   type DestructiveFlags,
   confirmUnlessDryRun,
   dryRunUnlessYes,
-} from "../../operations/destructive.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { loadFleet } from "../../options/options.js";
-import { print, renderTable } from "../../output.js";
-import { type ClusterFlags, clustersOf, fetchCheckpointNotes, withClusterOptions } from "./clusters.js";
+} from "../../operations/destructive.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { loadFleet } from "../../options/options.ts";
+import { print, renderTable } from "../../output.ts";
+import { type ClusterFlags, clustersOf, fetchCheckpointNotes, withClusterOptions } from "./clusters.ts";
 
 interface PruneFlags extends ClusterFlags, Omit<DestructiveFlags, "output"> {
   readonly policy: RetentionName;

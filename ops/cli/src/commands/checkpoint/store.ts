@@ -24,15 +24,15 @@ import { shellWord } from "@patina/health";
 import { groupIdOf } from "@patina/provisioning";
 import { newDbId, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { readCaFingerprints } from "../../contexts/claimant.js";
-import { withSavedSecrets } from "../../contexts/directory-store.js";
-import { withCommon } from "../../options/options.js";
-import { outputOption } from "../../options/output-option.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { note, type OutputFormat, print, printJson, renderTable } from "../../output.js";
-import { type ClusterFlags, type SelectedStore, selectStore, selectStores } from "./clusters.js";
-import { probeOtherStores } from "./other-stores.js";
+import { pc } from "../../colours.ts";
+import { readCaFingerprints } from "../../contexts/claimant.ts";
+import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { withCommon } from "../../options/options.ts";
+import { outputOption } from "../../options/output-option.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { note, type OutputFormat, print, printJson, renderTable } from "../../output.ts";
+import { type ClusterFlags, type SelectedStore, selectStore, selectStores } from "./clusters.ts";
+import { probeOtherStores } from "./other-stores.ts";
 
 export function addCheckpointDoctor(checkpoint: Command): void {
   withCommon(checkpoint.command("doctor"))
@@ -190,7 +190,7 @@ async function adopt(
  * fleet may have kept every checkpoint, and the default policy would delete most of them.
  */
 async function suspendDefaultRetention(cluster: string, caFile: string): Promise<void> {
-  const { FleetDir } = await import("../../contexts/provisioning.js");
+  const { FleetDir } = await import("../../contexts/provisioning.ts");
   const { PATINA_FLEET_DIR = "patina-fleet" } = process.env;
   const adopted = readCaFingerprints(caFile);
   // A fleet directory has the CA as authorities/CLUSTER/ca.crt and as operator/CLUSTER.ca.crt.

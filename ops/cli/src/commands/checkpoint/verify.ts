@@ -23,11 +23,11 @@ import { API } from "@patina/contract";
 import type { Fleet } from "@patina/operator";
 import { locateFleetStore, openFleetStore, prepareTempDirPrefix, removeOwnTempDirs } from "@patina/restore";
 import type { Command } from "commander";
-import { pc } from "../../colours.js";
-import { removeOnInterrupt } from "../../operations/interruption.js";
-import { loadFleet } from "../../options/options.js";
-import { checkpointArgument } from "../../options/typed-times.js";
-import { note, type OutputFormat, print, renderTable, seconds } from "../../output.js";
+import { pc } from "../../colours.ts";
+import { removeOnInterrupt } from "../../operations/interruption.ts";
+import { loadFleet } from "../../options/options.ts";
+import { checkpointArgument } from "../../options/typed-times.ts";
+import { note, type OutputFormat, print, renderTable, seconds } from "../../output.ts";
 import {
   type ClusterFlags,
   clustersOf,
@@ -36,7 +36,7 @@ import {
   findCheckpoint,
   findClusterAgent,
   withClusterOptions,
-} from "./clusters.js";
+} from "./clusters.ts";
 
 interface ClusterReport extends VerifyReport {
   readonly cluster: string;

@@ -18,12 +18,12 @@ import {
 } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
-import { pc } from "../../colours.js";
-import { type PortFlags, portsFrom } from "../../options/port-options.js";
-import { note } from "../../output.js";
-import { installStep, readDebianFile } from "./debian-package.js";
-import { deliveriesFor, deliverOverSsh, distributeBundles, prepareAndJoin, type SshFlags } from "./delivery.js";
-import { admitToDelivery } from "./revoked-neighbour.js";
+import { pc } from "../../colours.ts";
+import { type PortFlags, portsFrom } from "../../options/port-options.ts";
+import { note } from "../../output.ts";
+import { installStep, readDebianFile } from "./debian-package.ts";
+import { deliveriesFor, deliverOverSsh, distributeBundles, prepareAndJoin, type SshFlags } from "./delivery.ts";
+import { admitToDelivery } from "./revoked-neighbour.ts";
 
 interface AddFlags extends SshFlags, PortFlags {
   /** The path of a Debian package to install over SSH before the host joins. */

@@ -1,7 +1,7 @@
 /** Installs a small package that needs libatomic1 on real Debian hosts, which lack that library in different ways. */
 import { needsSystemdHosts, type SystemdHost, SystemdHosts } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { fetchDependenciesScript, installStep } from "./debian-package.js";
+import { fetchDependenciesScript, installStep } from "./debian-package.ts";
 
 const PACK = String.raw`pack() {
   mkdir -p "$1-$2/DEBIAN"

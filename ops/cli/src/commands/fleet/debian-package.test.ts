@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { readPatinaPackage } from "./debian-package.js";
+import { readPatinaPackage } from "./debian-package.ts";
 
 const CHECKSUMS = "d41d8cd98f00b204e9800998ecf8427e  usr/bin/patina\n";
 

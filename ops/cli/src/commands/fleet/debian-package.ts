@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { AppError, messageOf } from "@patina/base";
-import type { Step } from "./ssh.js";
+import type { Step } from "./ssh.ts";
 
 export interface PackageIdentity {
   /** Patina's version, such as `0.7.0`. */

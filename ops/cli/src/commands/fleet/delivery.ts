@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { type FleetDir, type FleetHost, type JoinBundle, joinBundleFor } from "@patina/provisioning";
 import { writeSecret } from "@patina/system";
-import { pc } from "../../colours.js";
-import { counted, note } from "../../output.js";
-import { admitToDelivery } from "./revoked-neighbour.js";
-import { runOverSsh, type Step } from "./ssh.js";
+import { pc } from "../../colours.ts";
+import { counted, note } from "../../output.ts";
+import { admitToDelivery } from "./revoked-neighbour.ts";
+import { runOverSsh, type Step } from "./ssh.ts";
 
 export interface SshFlags {
   readonly ssh?: boolean;

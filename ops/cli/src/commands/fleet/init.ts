@@ -19,11 +19,11 @@ import {
   type FleetPlan,
   variablesSchema,
 } from "@patina/provisioning";
-import { pc } from "../../colours.js";
-import { missingRegionError } from "../../options/region-option.js";
-import { note } from "../../output.js";
-import { remindToBackUpSettings } from "./settings.js";
-import { assertUnsharedKey, type KeyFlags, keyForInit, makeKeyCurrent } from "./store-key.js";
+import { pc } from "../../colours.ts";
+import { missingRegionError } from "../../options/region-option.ts";
+import { note } from "../../output.ts";
+import { remindToBackUpSettings } from "./settings.ts";
+import { assertUnsharedKey, type KeyFlags, keyForInit, makeKeyCurrent } from "./store-key.ts";
 
 export interface InitFlags extends KeyFlags {
   readonly region?: readonly string[];
@@ -137,7 +137,7 @@ function checkDns(text: string): void {
 }
 
 async function checkRegister(flags: string): Promise<void> {
-  const words = (await import("../join.js")).parseRegisterFlags(flags);
+  const words = (await import("../join.ts")).parseRegisterFlags(flags);
   const hasRelativePath = /--services[ =](?!\/)/.test(words.join(" "));
   if (hasRelativePath) {
     throw new AppError("bad-request", "--register: --services needs an absolute path on the workers", {

@@ -16,13 +16,13 @@ import {
   ROUNDS,
 } from "@patina/provisioning";
 import type { Command } from "commander";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { setTargetFleet } from "../../operations/target-fleet.js";
-import { withJoinBundleOptions } from "../../options/dir-option.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { note } from "../../output.js";
-import { type BundleFlags, distributeBundles } from "./delivery.js";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { setTargetFleet } from "../../operations/target-fleet.ts";
+import { withJoinBundleOptions } from "../../options/dir-option.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { note } from "../../output.ts";
+import { type BundleFlags, distributeBundles } from "./delivery.ts";
 
 const ROUND_PLANS: Readonly<Record<Round, string>> = {
   trust: "create a new CA and new keys, which hosts accept in addition to the old ones",

@@ -17,22 +17,22 @@ import { type Fleet, GLOBAL_CLUSTER, isSameStore, useCaller, withOnlyClusters } 
 import { assertSeparateStore, FleetDir, type FleetPlan, hasOnlyOwnStores } from "@patina/provisioning";
 import { copyAndCommitMove, type StoreAccess, switchAgents } from "@patina/restore";
 import type { Command } from "commander";
-import { pc } from "../../colours.js";
-import { storeOwnershipEvidence } from "../../contexts/claimant.js";
-import { usesSavedCredentials } from "../../contexts/directory-store.js";
-import { withAuditLogging, CommandAuditEvent } from "../../operations/operation.js";
-import { withJoinBundleOptions } from "../../options/dir-option.js";
-import { counted, note } from "../../output.js";
-import { type BundleFlags, distributeBundles } from "./delivery.js";
+import { pc } from "../../colours.ts";
+import { storeOwnershipEvidence } from "../../contexts/claimant.ts";
+import { usesSavedCredentials } from "../../contexts/directory-store.ts";
+import { withAuditLogging, CommandAuditEvent } from "../../operations/operation.ts";
+import { withJoinBundleOptions } from "../../options/dir-option.ts";
+import { counted, note } from "../../output.ts";
+import { type BundleFlags, distributeBundles } from "./delivery.ts";
 import {
   forgetAbandonedSharedStore,
   type OwnStoreFlags,
   prepareOwnStoreForMove,
   withOwnStoreOptions,
-} from "./own-store.js";
-import { assertNoneCompromised } from "./revoked-neighbour.js";
-import { remindToBackUpSettings } from "./settings.js";
-import { prepareKeyForMove, remindToBackUpKey } from "./store-key.js";
+} from "./own-store.ts";
+import { assertNoneCompromised } from "./revoked-neighbour.ts";
+import { remindToBackUpSettings } from "./settings.ts";
+import { prepareKeyForMove, remindToBackUpKey } from "./store-key.ts";
 
 /** A progress line is printed each time this many records have been copied. */
 const PROGRESS_EVERY = 1000;

@@ -15,10 +15,10 @@ import {
   readCredentialsFile,
 } from "@patina/provisioning";
 import type { Command } from "commander";
-import { withDir } from "../../options/dir-option.js";
-import { globalOption, missingRegionError } from "../../options/region-option.js";
-import { note } from "../../output.js";
-import { remindToBackUpSettings } from "./settings.js";
+import { withDir } from "../../options/dir-option.ts";
+import { globalOption, missingRegionError } from "../../options/region-option.ts";
+import { note } from "../../output.ts";
+import { remindToBackUpSettings } from "./settings.ts";
 import {
   assertUnsharedKey,
   chooseKeyForMove,
@@ -30,7 +30,7 @@ import {
   remindToBackUpKey,
   requestOf,
   withKeyOptions,
-} from "./store-key.js";
+} from "./store-key.ts";
 
 export interface OwnStoreFlags extends KeyFlags {
   readonly dir: string;

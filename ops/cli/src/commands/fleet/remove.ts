@@ -16,13 +16,13 @@ import {
   useCaller,
 } from "@patina/operator";
 import { apiOf, FleetDir, type FleetHost, signersAuthorityIn, withNeighboursMarked } from "@patina/provisioning";
-import { selectedContext } from "../../contexts/contexts.js";
-import { rememberedFleet } from "../../contexts/remembered-fleets.js";
-import { confirmOrReportDryRun, type DestructiveFlags } from "../../operations/destructive.js";
-import { setTargetFleet } from "../../operations/target-fleet.js";
-import { note } from "../../output.js";
-import { revokedText, revokeHost } from "../../steps/revoking.js";
-import { warnOfRevokedNeighbour } from "./revoked-neighbour.js";
+import { selectedContext } from "../../contexts/contexts.ts";
+import { rememberedFleet } from "../../contexts/remembered-fleets.ts";
+import { confirmOrReportDryRun, type DestructiveFlags } from "../../operations/destructive.ts";
+import { setTargetFleet } from "../../operations/target-fleet.ts";
+import { note } from "../../output.ts";
+import { revokedText, revokeHost } from "../../steps/revoking.ts";
+import { warnOfRevokedNeighbour } from "./revoked-neighbour.ts";
 
 export async function removeHost(
   cluster: string,

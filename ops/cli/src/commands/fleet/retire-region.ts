@@ -23,16 +23,16 @@ import {
 } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import type { Command } from "commander";
-import { pc } from "../../colours.js";
-import { openMatchingFleetDir } from "../../contexts/fleet-dir.js";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { setTargetFleet } from "../../operations/target-fleet.js";
-import { withJoinBundleOptions } from "../../options/dir-option.js";
-import { type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { counted, note, print, seconds } from "../../output.js";
-import type { BundleFlags } from "./delivery.js";
+import { pc } from "../../colours.ts";
+import { openMatchingFleetDir } from "../../contexts/fleet-dir.ts";
+import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { setTargetFleet } from "../../operations/target-fleet.ts";
+import { withJoinBundleOptions } from "../../options/dir-option.ts";
+import { type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { counted, note, print, seconds } from "../../output.ts";
+import type { BundleFlags } from "./delivery.ts";
 
 type ForgetFlags = BundleFlags & DestructiveFlags;
 
@@ -56,7 +56,7 @@ export function addRegionForget(parent: Command, name: string): void {
     .description("create join bundles that make the routers reject a region")
     .action(
       passRegionTo(async (region, flags: ForgetFlags) => {
-        const { FleetDir: Directory } = await import("../../contexts/provisioning.js");
+        const { FleetDir: Directory } = await import("../../contexts/provisioning.ts");
         const dir = new Directory(flags.dir);
         setTargetFleet(resolve(flags.dir));
         await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);
@@ -137,7 +137,7 @@ async function distrustRegion(
   await auditEvent.begin(`No host has changed. \`${revertCommand}\` makes sure that the directory lists the region.`);
   await auditEvent.runAndRecordOutcome(async () => {
     const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
-    const { distributeBundles } = await import("./delivery.js");
+    const { distributeBundles } = await import("./delivery.ts");
     await distributeBundles(dir, routers, flags);
   });
   note(

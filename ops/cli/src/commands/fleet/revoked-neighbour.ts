@@ -5,7 +5,7 @@
  */
 import { AppError, EXIT } from "@patina/base";
 import type { FleetHost } from "@patina/provisioning";
-import { note } from "../../output.js";
+import { note } from "../../output.ts";
 
 export function warnOfRevokedNeighbour(host: FleetHost): void {
   if (host.revoked_neighbour !== undefined) note(`warning: ${causeFor(host)}. ${remedyFor(host)}`);

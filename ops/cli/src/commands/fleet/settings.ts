@@ -5,7 +5,7 @@
  */
 import { clusterFlag, shellWord } from "@patina/health";
 import { FleetDir, type FleetPlan, hasS3Identity } from "@patina/provisioning";
-import { note, type OutputFormat, print } from "../../output.js";
+import { note, type OutputFormat, print } from "../../output.ts";
 
 /** A command or some of its flags, with the secrets that the operator has to supply for it. */
 interface Part {

@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { AppError, messageOf } from "@patina/base";
 import type { FleetHost } from "@patina/provisioning";
-import { note } from "../../output.js";
+import { note } from "../../output.ts";
 
 /** A script for `sh` that runs as root on a host. */
 export interface Step {

@@ -11,7 +11,7 @@ import { isSameStore } from "@patina/operator";
 import type { FleetDir, FleetPlan } from "@patina/provisioning";
 import { newBytes } from "@patina/system";
 import { type Command, Option } from "commander";
-import { note } from "../../output.js";
+import { note } from "../../output.ts";
 
 export interface KeyFlags {
   readonly encrypt?: boolean;

@@ -1,6 +1,6 @@
 /** How `patina import` selects its cluster. */
 import { expect, test } from "vitest";
-import { agentFinder } from "./import.js";
+import { agentFinder } from "./import.ts";
 
 test("the target is reported as missing only if neither option is given", async () => {
   const fleet = { regions: {}, global: [] };

@@ -23,12 +23,12 @@ import {
 import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../../operations/destructive.js";
-import { onCtrlC } from "../../operations/interruption.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { counted, note, print, renderTable, seconds } from "../../output.js";
-import { importProgress, Rejections } from "./progress.js";
+import { withDestructiveOptions, type DestructiveFlags, confirmUnlessDryRun } from "../../operations/destructive.ts";
+import { onCtrlC } from "../../operations/interruption.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { counted, note, print, renderTable, seconds } from "../../output.ts";
+import { importProgress, Rejections } from "./progress.ts";
 
 interface ImportFlags extends CommonOptions, ReadFlags {
   readonly region?: string;

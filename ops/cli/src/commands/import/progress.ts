@@ -6,7 +6,7 @@ import type { RejectedLine } from "@patina/api";
 import type { LoadState } from "@patina/importer";
 import { systemNow } from "@patina/system";
 import { SingleBar } from "cli-progress";
-import { counted, note, type OutputFormat, printJson } from "../../output.js";
+import { counted, note, type OutputFormat, printJson } from "../../output.ts";
 
 /** The minimum intervals between progress lines, for JSON and for text output. */
 const JSON_EVERY_MS = 1000;

@@ -6,10 +6,10 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { findFleetAgent } from "@patina/operator";
 import type { Command } from "commander";
-import { withAuditLogging } from "../../operations/operation.js";
-import { type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { print } from "../../output.js";
+import { withAuditLogging } from "../../operations/operation.ts";
+import { type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { print } from "../../output.ts";
 import {
   type Effect,
   type EffectFlags,
@@ -18,9 +18,9 @@ import {
   strandedTexts,
   warnOfLosses,
   withDryRunAndForce,
-} from "../../steps/drain-effect.js";
-import { drainAndWaitIfAsked, wellConnectedAgent, type WaitFlags, withWait } from "../../steps/draining.js";
-import { localAppsForPreview } from "../../steps/local-app-losses.js";
+} from "../../steps/drain-effect.ts";
+import { drainAndWaitIfAsked, wellConnectedAgent, type WaitFlags, withWait } from "../../steps/draining.ts";
+import { localAppsForPreview } from "../../steps/local-app-losses.ts";
 
 type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 

@@ -3,17 +3,17 @@
  */
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { Command } from "commander";
-import { withDestructiveOptions } from "../../operations/destructive.js";
-import { withDir, withLocations } from "../../options/dir-option.js";
-import { withCommon } from "../../options/options.js";
-import { passRegionTo, withRegion, withRegions } from "../../options/region-option.js";
-import { checkpointArgument } from "../../options/typed-times.js";
-import type { InitFlags } from "../fleet/init.js";
-import { addRegionRetire } from "../fleet/retire-region.js";
-import { addRegionDrain } from "./drain.js";
-import { readmit, REGIONS, restore, type RestoreFlags, rollback, type RollbackFlags } from "./restore.js";
-import { addRegionSplit } from "./split.js";
-import { addRegionUndo } from "./undo.js";
+import { withDestructiveOptions } from "../../operations/destructive.ts";
+import { withDir, withLocations } from "../../options/dir-option.ts";
+import { withCommon } from "../../options/options.ts";
+import { passRegionTo, withRegion, withRegions } from "../../options/region-option.ts";
+import { checkpointArgument } from "../../options/typed-times.ts";
+import type { InitFlags } from "../fleet/init.ts";
+import { addRegionRetire } from "../fleet/retire-region.ts";
+import { addRegionDrain } from "./drain.ts";
+import { readmit, REGIONS, restore, type RestoreFlags, rollback, type RollbackFlags } from "./restore.ts";
+import { addRegionSplit } from "./split.ts";
+import { addRegionUndo } from "./undo.ts";
 
 const CHECKPOINT_HELP =
   "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
@@ -88,6 +88,6 @@ function addRegionAdd(region: Command): void {
     .command("add")
     .description("add a region with its own CA to the fleet directory, or bring back a retired region");
   withLocations(withDir(withRegions(command, "the new region (repeatable)"))).action(async (flags: InitFlags) =>
-    (await import("../fleet/init.js")).addRegions(flags),
+    (await import("../fleet/init.ts")).addRegions(flags),
   );
 }

@@ -5,7 +5,7 @@
 import type { Progress } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import { SingleBar } from "cli-progress";
-import { note, type OutputFormat } from "../../output.js";
+import { note, type OutputFormat } from "../../output.ts";
 
 export interface RestoreProgress {
   show(agent: string, progress: Progress): void;

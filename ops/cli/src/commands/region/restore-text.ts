@@ -6,7 +6,7 @@ import { printable } from "@patina/base";
 import { abbreviatedList, clusterFlag } from "@patina/health";
 import { agentsOfCluster, entryAgentOf, type Fleet } from "@patina/operator";
 import { needsForce, type RestoredCluster, type RestorePlan, switchingLines } from "@patina/restore";
-import { counted, renderTable } from "../../output.js";
+import { counted, renderTable } from "../../output.ts";
 
 /** `isCopy` means that the data comes from another fleet's store. */
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {

@@ -17,18 +17,18 @@ import {
   type RestoredCluster,
 } from "@patina/restore";
 import { systemNow } from "@patina/system";
-import { pc } from "../../colours.js";
-import { storeOwnershipEvidence } from "../../contexts/claimant.js";
-import { withSavedSecrets } from "../../contexts/directory-store.js";
-import { confirmOrReportDryRun, confirmUnlessDryRun, type DestructiveFlags } from "../../operations/destructive.js";
-import { removeOnInterrupt, setInterruptMessage } from "../../operations/interruption.js";
-import { userAtHost } from "../../operations/operation.js";
-import { type CommonOptions, loadFleet } from "../../options/options.js";
-import { note, print, seconds } from "../../output.js";
-import { warnOfStaleIndexApps } from "../../steps/ghosts.js";
-import { movesText } from "../../steps/moves-text.js";
-import { restoreProgress } from "./restore-progress.js";
-import { dryRunText, planLines, restoredText, rolledBackText } from "./restore-text.js";
+import { pc } from "../../colours.ts";
+import { storeOwnershipEvidence } from "../../contexts/claimant.ts";
+import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { confirmOrReportDryRun, confirmUnlessDryRun, type DestructiveFlags } from "../../operations/destructive.ts";
+import { removeOnInterrupt, setInterruptMessage } from "../../operations/interruption.ts";
+import { userAtHost } from "../../operations/operation.ts";
+import { type CommonOptions, loadFleet } from "../../options/options.ts";
+import { note, print, seconds } from "../../output.ts";
+import { warnOfStaleIndexApps } from "../../steps/ghosts.ts";
+import { movesText } from "../../steps/moves-text.ts";
+import { restoreProgress } from "./restore-progress.ts";
+import { dryRunText, planLines, restoredText, rolledBackText } from "./restore-text.ts";
 
 export interface RestoreFlags extends RunFlags {
   readonly from: string;

@@ -21,24 +21,24 @@ import {
 } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
 import type { Command } from "commander";
-import { pc } from "../../colours.js";
-import { openMatchingFleetDir } from "../../contexts/fleet-dir.js";
+import { pc } from "../../colours.ts";
+import { openMatchingFleetDir } from "../../contexts/fleet-dir.ts";
 import {
   confirmOrReportDryRun,
   confirmUnlessDryRun,
   type DestructiveFlags,
   withDestructiveOptions,
-} from "../../operations/destructive.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { withJoinBundleOptions } from "../../options/dir-option.js";
-import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { counted, note, print } from "../../output.js";
-import { wellConnectedAgent } from "../../steps/draining.js";
-import { assertLossesConfirmed, LOSING_LOCAL_APPS, lossesOfSplit } from "../../steps/local-app-losses.js";
-import { revokeHost } from "../../steps/revoking.js";
-import type { BundleFlags } from "../fleet/delivery.js";
-import { ignoreUnknownMember } from "../workers/find-worker.js";
+} from "../../operations/destructive.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { withJoinBundleOptions } from "../../options/dir-option.ts";
+import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { counted, note, print } from "../../output.ts";
+import { wellConnectedAgent } from "../../steps/draining.ts";
+import { assertLossesConfirmed, LOSING_LOCAL_APPS, lossesOfSplit } from "../../steps/local-app-losses.ts";
+import { revokeHost } from "../../steps/revoking.ts";
+import type { BundleFlags } from "../fleet/delivery.ts";
+import { ignoreUnknownMember } from "../workers/find-worker.ts";
 
 export function addRegionSplit(region: Command): void {
   const command = withRegion(region.command("split"), { help: "the workers' old region" });
@@ -151,7 +151,7 @@ async function deliverBundles({ from, flags }: Split, dir: FleetDir, hosts: read
       `systemctl disable patina-drain@${from}`,
     ].join(" && "),
   };
-  const { distributeBundles } = await import("../fleet/delivery.js");
+  const { distributeBundles } = await import("../fleet/delivery.ts");
   await distributeBundles(dir, hosts, flags, { preparation });
 }
 

@@ -10,15 +10,15 @@ import { shellWord } from "@patina/health";
 import type { Action } from "@patina/backup";
 import { removeOwnTempDirs, undoRegion } from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
-import { configDir } from "../../contexts/contexts.js";
-import { addFleetFlag, shellQuoteSql } from "../../help/suggestions.js";
-import { withDestructiveOptions, type DestructiveFlags, dryRunUnlessYes } from "../../operations/destructive.js";
-import { removeOnInterrupt } from "../../operations/interruption.js";
-import { CommandAuditEvent } from "../../operations/operation.js";
-import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { passRegionTo, withRegion } from "../../options/region-option.js";
-import { checkpointArgument, parseTimeToMs } from "../../options/typed-times.js";
-import { counted, note, print } from "../../output.js";
+import { configDir } from "../../contexts/contexts.ts";
+import { addFleetFlag, shellQuoteSql } from "../../help/suggestions.ts";
+import { withDestructiveOptions, type DestructiveFlags, dryRunUnlessYes } from "../../operations/destructive.ts";
+import { removeOnInterrupt } from "../../operations/interruption.ts";
+import { CommandAuditEvent } from "../../operations/operation.ts";
+import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { passRegionTo, withRegion } from "../../options/region-option.ts";
+import { checkpointArgument, parseTimeToMs } from "../../options/typed-times.ts";
+import { counted, note, print } from "../../output.ts";
 import {
   differenceText,
   eventOutcomeOfRewrite,
@@ -26,7 +26,7 @@ import {
   type RewriteFlags,
   rewriteOptions,
   withRewriting,
-} from "../../steps/rewriting.js";
+} from "../../steps/rewriting.ts";
 
 interface UndoFlags extends CommonOptions, RewriteFlags, Omit<DestructiveFlags, "output"> {
   /** The checkpoint to compare with: its id, an absolute time, or `latest`. */

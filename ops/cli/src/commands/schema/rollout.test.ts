@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { FleetAgent } from "@patina/operator";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { waitForSchemaVersion } from "./rollout.js";
+import { waitForSchemaVersion } from "./rollout.ts";
 
 async function agentAtVersion(name: string, version: number): Promise<FleetAgent> {
   const body = JSON.stringify({ sql: "", hash: `hash-${version}`, history: [{ version }] });

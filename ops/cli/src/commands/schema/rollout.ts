@@ -8,7 +8,7 @@ import { AppError, isUpFor, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { isWord, nameOf, tokenize } from "@patina/database";
 import { findAgent, type FleetAgent, waitUntil } from "@patina/operator";
-import { note } from "../../output.js";
+import { note } from "../../output.ts";
 
 /** `bestConnected` compares at most this many agents, and gives each `COMPARE_WITHIN_MS` to respond. */
 const COMPARED_MAX = 8;

@@ -10,11 +10,11 @@ import { clusterFlag } from "@patina/health";
 import { agentsOf, entryAgentOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../../operations/destructive.js";
-import { withAuditLogging } from "../../operations/operation.js";
-import { clusterOf, type CommonOptions, loadFleet, loadFleetForReading, withCluster } from "../../options/options.js";
-import { note, print, printText, renderTable } from "../../output.js";
+import { pc } from "../../colours.ts";
+import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } from "../../operations/destructive.ts";
+import { withAuditLogging } from "../../operations/operation.ts";
+import { clusterOf, type CommonOptions, loadFleet, loadFleetForReading, withCluster } from "../../options/options.ts";
+import { note, print, printText, renderTable } from "../../output.ts";
 import {
   agentThatCanRemove,
   type Applied,
@@ -22,8 +22,8 @@ import {
   fetchSchemaVersions,
   overlookedRemoval,
   waitForSchemaVersion,
-} from "./rollout.js";
-import { addSchemaTypes, printTypes } from "./typescript.js";
+} from "./rollout.ts";
+import { addSchemaTypes, printTypes } from "./typescript.ts";
 
 export function addSchema(program: Command): void {
   const schema = program.command("schema");

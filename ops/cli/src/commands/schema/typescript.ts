@@ -7,8 +7,8 @@ import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
 import { type Column, parseSchema } from "@patina/database";
 import type { Command } from "commander";
-import { type CommonOptions, loadFleet, withCommon } from "../../options/options.js";
-import { printText } from "../../output.js";
+import { type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
+import { printText } from "../../output.ts";
 
 /** The TypeScript type for each SQLite column affinity. */
 const TYPES: Readonly<Record<string, string>> = {

@@ -18,10 +18,10 @@ import {
 } from "@patina/operator";
 import { decodeText } from "@patina/system";
 import type { Command } from "commander";
-import { withAuditLogging } from "../../operations/operation.js";
-import { collect, type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.js";
-import { counted, note, print, renderTable, seconds } from "../../output.js";
-import { parametersOf } from "./parameters.js";
+import { withAuditLogging } from "../../operations/operation.ts";
+import { collect, type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { counted, note, print, renderTable, seconds } from "../../output.ts";
+import { parametersOf } from "./parameters.ts";
 
 interface ExecFlags extends CommonOptions {
   readonly region: string;

@@ -12,7 +12,7 @@ import { type AgentFacts, reportedIn } from "@patina/health";
 import { certificateFor, type Fleet, type FleetAgent } from "@patina/operator";
 import { clientNameOf, clientUri, expiryOf } from "@patina/security";
 import { systemNow } from "@patina/system";
-import type { WorkerHostIndex } from "../../steps/worker-host-index.js";
+import type { WorkerHostIndex } from "../../steps/worker-host-index.ts";
 
 const TIMEOUT_MS = 3000;
 

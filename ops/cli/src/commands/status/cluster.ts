@@ -10,9 +10,9 @@ import { agentsBeforeLocalApps, type ClusterFacts, routerHostsAmong, shellWord }
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, rankByFitness } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { pendingRestoreAt } from "../../steps/pending-restore.js";
-import { WorkerHostIndex } from "../../steps/worker-host-index.js";
-import { agentFacts, type AgentState, ownCertificateWarning } from "./agents.js";
+import { pendingRestoreAt } from "../../steps/pending-restore.ts";
+import { WorkerHostIndex } from "../../steps/worker-host-index.ts";
+import { agentFacts, type AgentState, ownCertificateWarning } from "./agents.ts";
 
 const TIMEOUT_MS = 3000;
 /** How many of a region's ready workers are compared, to choose the one that reports on the region. */

@@ -19,9 +19,9 @@ import {
   mapLimited,
   waitUntil,
 } from "@patina/operator";
-import { probeAgentState } from "./agents.js";
-import { type ClusterStatus, gatherClusterStatus } from "./cluster.js";
-import { fetchIndirectReports, gatherStatusIndirectly } from "./indirect.js";
+import { probeAgentState } from "./agents.ts";
+import { type ClusterStatus, gatherClusterStatus } from "./cluster.ts";
+import { fetchIndirectReports, gatherStatusIndirectly } from "./indirect.ts";
 
 const TIMEOUT_MS = 3000;
 /** A region that has just started needs time to send a heartbeat. */

@@ -8,8 +8,8 @@ import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type AgentFacts, type ClusterFacts, factsOfRegion, factsOfReport } from "@patina/health";
 import { entryAgentOf, entryAgentsOf, type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "@patina/operator";
-import type { AgentState } from "./agents.js";
-import { type ClusterFigures, type ClusterStatus, gatherClusterStatus } from "./cluster.js";
+import type { AgentState } from "./agents.ts";
+import { type ClusterFigures, type ClusterStatus, gatherClusterStatus } from "./cluster.ts";
 
 /** Builds a cluster's status from the reachable agents, and fills in the rest from the entry agent's report. */
 export async function gatherStatusIndirectly(

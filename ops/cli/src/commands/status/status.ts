@@ -20,12 +20,12 @@ import {
   type UnhealthyApps,
 } from "@patina/health";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { addFleetFlagInText } from "../../help/suggestions.js";
-import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.js";
-import { print, renderTable } from "../../output.js";
-import type { ClusterFigures, ClusterStatus } from "./cluster.js";
-import { gatherFleetStatus } from "./fleet.js";
+import { pc } from "../../colours.ts";
+import { addFleetFlagInText } from "../../help/suggestions.ts";
+import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
+import { print, renderTable } from "../../output.ts";
+import type { ClusterFigures, ClusterStatus } from "./cluster.ts";
+import { gatherFleetStatus } from "./fleet.ts";
 
 interface StatusFlags extends CommonOptions {
   readonly failOn: Severity;

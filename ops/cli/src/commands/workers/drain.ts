@@ -10,15 +10,15 @@ import { AppError, asAppError, ERRORS, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findFleetAgent, isUnreachable, rememberClusterOfUrl, useCaller } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
-import { localAgent } from "../../contexts/local-agent.js";
-import { isOnTerminal } from "../../operations/destructive.js";
-import { setTargetFleet } from "../../operations/target-fleet.js";
-import { type CommonOptions, loadFleet } from "../../options/options.js";
-import { print } from "../../output.js";
-import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "../../steps/drain-effect.js";
-import { drainAndWaitIfAsked, type WaitFlags } from "../../steps/draining.js";
-import { localAppsForPreview } from "../../steps/local-app-losses.js";
-import { findWorker } from "./find-worker.js";
+import { localAgent } from "../../contexts/local-agent.ts";
+import { isOnTerminal } from "../../operations/destructive.ts";
+import { setTargetFleet } from "../../operations/target-fleet.ts";
+import { type CommonOptions, loadFleet } from "../../options/options.ts";
+import { print } from "../../output.ts";
+import { type EffectFlags, predictDrainEffect, printEffect, warnOfLosses } from "../../steps/drain-effect.ts";
+import { drainAndWaitIfAsked, type WaitFlags } from "../../steps/draining.ts";
+import { localAppsForPreview } from "../../steps/local-app-losses.ts";
+import { findWorker } from "./find-worker.ts";
 
 interface Flags extends CommonOptions {
   readonly region?: string;

@@ -6,8 +6,8 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, isUnreachable } from "@patina/operator";
-import { note } from "../../output.js";
-import { wellConnectedAgent, type OwnAgent } from "../../steps/draining.js";
+import { note } from "../../output.ts";
+import { wellConnectedAgent, type OwnAgent } from "../../steps/draining.ts";
 
 interface Flags {
   /** The region to search. By default, all regions are searched. */

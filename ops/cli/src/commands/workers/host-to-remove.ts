@@ -20,8 +20,8 @@ import {
   upgradeToHttps,
 } from "@patina/operator";
 import type { FleetDir, FleetHost } from "@patina/provisioning";
-import { findHost } from "../../steps/resolve-host.js";
-import { findWorker } from "./find-worker.js";
+import { findHost } from "../../steps/resolve-host.ts";
+import { findWorker } from "./find-worker.ts";
 
 interface Flags {
   readonly region?: string;

@@ -14,23 +14,23 @@ import { shellWord } from "@patina/health";
 import { findFleetAgent, type Fleet, mapLimited, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
-import { pc } from "../../colours.js";
-import { openMatchingFleetDir } from "../../contexts/fleet-dir.js";
+import { pc } from "../../colours.ts";
+import { openMatchingFleetDir } from "../../contexts/fleet-dir.ts";
 import {
   confirmOrReportDryRun,
   type DestructiveFlags,
   isOnTerminal,
   withDestructiveOptions,
-} from "../../operations/destructive.js";
-import { withDir } from "../../options/dir-option.js";
-import { type CommonOptions, loadFleet } from "../../options/options.js";
-import { globalOption } from "../../options/region-option.js";
-import { counted, note, print } from "../../output.js";
-import { predictDrainEffect, strandedTexts } from "../../steps/drain-effect.js";
-import { localAppsForPreview } from "../../steps/local-app-losses.js";
-import { revokedText, revokeHost } from "../../steps/revoking.js";
-import { ignoreUnknownMember } from "./find-worker.js";
-import { findHostToRemove, type Host, isAnyUpFor } from "./host-to-remove.js";
+} from "../../operations/destructive.ts";
+import { withDir } from "../../options/dir-option.ts";
+import { type CommonOptions, loadFleet } from "../../options/options.ts";
+import { globalOption } from "../../options/region-option.ts";
+import { counted, note, print } from "../../output.ts";
+import { predictDrainEffect, strandedTexts } from "../../steps/drain-effect.ts";
+import { localAppsForPreview } from "../../steps/local-app-losses.ts";
+import { revokedText, revokeHost } from "../../steps/revoking.ts";
+import { ignoreUnknownMember } from "./find-worker.ts";
+import { findHostToRemove, type Host, isAnyUpFor } from "./host-to-remove.ts";
 
 type Removed = Answer<typeof API.removeWorker> | { readonly region: string; readonly worker: string; readonly rows: 0 };
 
@@ -105,7 +105,7 @@ async function revoke(fleet: Fleet, dir: FleetDir | undefined, host: Host, flags
     // it is told that the loop above has already done so.
     const isRevoked = client !== undefined && nodes.some(({ node }) => node === dir.nodeOf(directoryEntry));
     await (
-      await import("../fleet/remove.js")
+      await import("../fleet/remove.ts")
     ).removeFromDirectory(dir, directoryEntry, isRevoked ? "revoked" : "revoke", flags);
   }
   // Agents refuse to remove a worker that is merely suspected, although they would evict such a member.

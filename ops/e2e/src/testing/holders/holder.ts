@@ -19,7 +19,7 @@ import {
 } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import type { SystemdHost } from "@patina/testkit";
-import { type Cluster, CLUSTERS, type Target } from "./site.js";
+import { type Cluster, CLUSTERS, type Target } from "./site.ts";
 
 export interface Holder {
   readonly name: string;

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:https";
 import type { Socket } from "node:net";
 import type { KeyPair } from "@patina/security";
-import type { Target } from "./site.js";
+import type { Target } from "./site.ts";
 
 export class Recorder {
   readonly requests: { readonly from: string; readonly path: string; readonly authorization: string }[] = [];

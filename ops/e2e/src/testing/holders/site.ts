@@ -17,8 +17,8 @@ import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { API, type Level, type Route } from "@patina/contract";
 import { actAsOperator, outputOf, runPatina, succeeds, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
-import { whereIs } from "../listeners.js";
-import { MinioBucket } from "../minio-bucket.js";
+import { whereIs } from "../listeners.ts";
+import { MinioBucket } from "../minio-bucket.ts";
 
 export const REGIONS = ["iad", "fra"] as const;
 export const CLUSTERS = [...REGIONS, "global"] as const;

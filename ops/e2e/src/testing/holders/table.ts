@@ -1,9 +1,9 @@
 /** Reads the table of secrets in security.md, and compares a row with what a holder achieved. */
 import { must } from "@patina/base";
 import { manualText } from "@patina/testkit";
-import { type Cluster, CLUSTERS } from "./site.js";
-import type { Result } from "./trial.js";
-import { EFFECTS } from "./ways.js";
+import { type Cluster, CLUSTERS } from "./site.ts";
+import type { Result } from "./trial.ts";
+import { EFFECTS } from "./ways.ts";
 
 const EXAMPLES_MAX = 3;
 const SWAPPED = { iad: "fra", fra: "iad", global: "global" } as const;

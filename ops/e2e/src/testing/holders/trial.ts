@@ -21,10 +21,10 @@ import {
   storeKeysOf,
   storeLoginsOf,
   tokensOf,
-} from "./holder.js";
-import { type Cluster, CLUSTERS, MARKED_IP, REGIONS, type Site, type Target } from "./site.js";
-import { type Effect, type ListenerKey, LISTENERS, QUERY_MARK, ROW_ID, tableOf, type Way } from "./ways.js";
-import { type Call, overHttp, type Reply } from "./wire.js";
+} from "./holder.ts";
+import { type Cluster, CLUSTERS, MARKED_IP, REGIONS, type Site, type Target } from "./site.ts";
+import { type Effect, type ListenerKey, LISTENERS, QUERY_MARK, ROW_ID, tableOf, type Way } from "./ways.ts";
+import { type Call, overHttp, type Reply } from "./wire.ts";
 
 interface Evidence {
   readonly effect: Effect;

@@ -5,7 +5,7 @@
 import { must } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import { encodeKey } from "@patina/database";
-import { APP, type Cluster, OTHER_APP, type PortKey, REGIONS, type Target } from "./site.js";
+import { APP, type Cluster, OTHER_APP, type PortKey, REGIONS, type Target } from "./site.ts";
 import {
   type Call,
   overAdminSocket,
@@ -15,7 +15,7 @@ import {
   overWebSocket,
   overXds,
   type Reply,
-} from "./wire.js";
+} from "./wire.ts";
 
 /** The columns of the table in security.md. */
 export const EFFECTS = ["Resolve", "Read", "Write", "Operate", "Certify", "Store"] as const;

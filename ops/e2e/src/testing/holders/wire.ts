@@ -10,7 +10,7 @@ import { OPERATION_HEADER } from "@patina/contract";
 import type { KeyPair } from "@patina/security";
 import pg from "pg";
 import { WebSocket } from "ws";
-import { PATIENCE_MS } from "./site.js";
+import { PATIENCE_MS } from "./site.ts";
 
 export interface Reply {
   /** `failed` means that the caller was admitted, but that its request did not succeed. */

@@ -1,5 +1,5 @@
 /** The parts that all clients of a fault test share: the rows that they write, and the check of their history. */
-import type { Agent } from "../agents.js";
+import type { Agent } from "../agents.ts";
 
 /** A row of `machines`, with the columns that clients write. */
 export interface Row {

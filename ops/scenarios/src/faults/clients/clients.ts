@@ -1,16 +1,16 @@
 /** All clients of a fault test: they write while faults happen, and check their histories afterwards. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Rng } from "@patina/base";
-import type { History } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client } from "./client.js";
-import { ConditionalClient } from "./conditional.js";
-import { DeleteClient } from "./deletes.js";
-import { Follower } from "./follower.js";
-import { PlacementClient } from "./placement.js";
-import { RegisterClient } from "./registers.js";
-import { SetClient } from "./set.js";
-import { Watcher } from "./watcher.js";
+import type { History } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client } from "./client.ts";
+import { ConditionalClient } from "./conditional.ts";
+import { DeleteClient } from "./deletes.ts";
+import { Follower } from "./follower.ts";
+import { PlacementClient } from "./placement.ts";
+import { RegisterClient } from "./registers.ts";
+import { SetClient } from "./set.ts";
+import { Watcher } from "./watcher.ts";
 
 const FOLLOWERS_PER_AGENT = 2;
 /** Apps whose machines change all the time. */

@@ -3,10 +3,10 @@
  * has read, so an acknowledged write that is not behind the last one was lost.
  */
 import type { Rng } from "@patina/base";
-import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client, Rows } from "./client.js";
-import { type Found, putRow, readRow } from "./objects.js";
+import { type History, isKept, type Write } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client, Rows } from "./client.ts";
+import { type Found, putRow, readRow } from "./objects.ts";
 
 interface Update {
   readonly write: Write;

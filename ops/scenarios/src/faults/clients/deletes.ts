@@ -1,9 +1,9 @@
 /** Deletes rows, and writes some of them again. A deleted row must stay away, and a row that was written again must be there. */
 import type { Rng } from "@patina/base";
-import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client, Rows } from "./client.js";
-import { deleteRow, putRow, readRow } from "./objects.js";
+import { type History, isKept, type Write } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client, Rows } from "./client.ts";
+import { deleteRow, putRow, readRow } from "./objects.ts";
 
 const NEW = 0.4;
 const WRITTEN_AGAIN = 1 / 3;

@@ -5,8 +5,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { errorOf } from "@patina/api";
 import { AppError, type Rng } from "@patina/base";
-import type { Agent } from "../agents.js";
-import { COLUMNS, type Row, rowOf, type Rows } from "./client.js";
+import type { Agent } from "../agents.ts";
+import { COLUMNS, type Row, rowOf, type Rows } from "./client.ts";
 
 const SQL = `SELECT ${COLUMNS.join(", ")} FROM machines`;
 const STAYS_MS = { from: 1000, to: 15_000 };

@@ -1,9 +1,9 @@
 /** Reads and writes single rows of `machines`, with the version tags that conditional writes need. */
 import { errorOf } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
-import type { Committed } from "../history.js";
-import { type Agent, ANSWER_WITHIN_MS } from "../agents.js";
-import type { Row } from "./client.js";
+import type { Committed } from "../history.ts";
+import { type Agent, ANSWER_WITHIN_MS } from "../agents.ts";
+import type { Row } from "./client.ts";
 
 export interface Found {
   readonly row: Row;

@@ -5,9 +5,9 @@
 import type { Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { seconds } from "@patina/testkit";
-import { type History, isKept, isOn, type Write } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client, Rows } from "./client.js";
+import { type History, isKept, isOn, type Write } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client, Rows } from "./client.ts";
 
 /** Few enough that the index takes back all apps that a lost region had started since its newest checkpoint. */
 const NEW_APP_EVERY = 7;

@@ -1,9 +1,9 @@
 /** Several writers overwrite the same rows at random agents, as whole objects and with SQL. The last write of a row wins. */
 import { must, type Rng } from "@patina/base";
-import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client, Rows } from "./client.js";
-import { putRow } from "./objects.js";
+import { type History, isKept, type Write } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client, Rows } from "./client.ts";
+import { putRow } from "./objects.ts";
 
 const REGISTERS = 8;
 const UPSERT =

@@ -1,8 +1,8 @@
 /** Inserts rows at random agents, some of them several in one transaction. Every acknowledged row must be on every agent. */
 import type { Rng } from "@patina/base";
-import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../agents.js";
-import type { Client, Rows } from "./client.js";
+import { type History, isKept, type Write } from "../history.ts";
+import type { Region } from "../agents.ts";
+import type { Client, Rows } from "./client.ts";
 
 const TRANSACTION_OF_MANY = 1 / 7;
 const ROWS_MAX = 5;

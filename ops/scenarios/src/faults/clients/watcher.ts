@@ -4,8 +4,8 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type Rng } from "@patina/base";
-import type { Agent } from "../agents.js";
-import type { Row, Rows } from "./client.js";
+import type { Agent } from "../agents.ts";
+import type { Row, Rows } from "./client.ts";
 
 const STAYS_MS = { from: 1000, to: 15_000 };
 const RETRY_MS = 300;

@@ -1,7 +1,7 @@
 /** A member that was down while very many versions were written. */
 import { systemNow } from "@patina/system";
 import { expectThat, seconds, untilEqual } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
+import type { Scenario } from "../scenario.ts";
 
 const CATCHES_UP_WITHIN_MS = 120_000;
 const BOOTSTRAP_DONE = "catching up by snapshot: done";

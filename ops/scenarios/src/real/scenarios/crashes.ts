@@ -2,8 +2,8 @@
 import { must } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { expectThat, type Host, seconds, expectWithin, until, untilEqual } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
-import { deathMs, isDeadForAll } from "./deaths.js";
+import type { Scenario } from "../scenario.ts";
+import { deathMs, isDeadForAll } from "./deaths.ts";
 
 /** Short runs share their machine with other tests, and a member that runs late gives a suspect more time. */
 const DETECTED_WITHIN_MS = { full: 8000, short: 30_000 };

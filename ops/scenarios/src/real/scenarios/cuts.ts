@@ -3,8 +3,8 @@ import { availableParallelism } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
 import { expectThat, type Host, seconds, expectWithin, until, untilEqual } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
-import { expectNoDeaths, isDeadForAll } from "./deaths.js";
+import type { Scenario } from "../scenario.ts";
+import { expectNoDeaths, isDeadForAll } from "./deaths.ts";
 
 const EQUAL_AFTER_HEAL_MS = 2000;
 const SETTLED_WITHIN_MS = 30_000;

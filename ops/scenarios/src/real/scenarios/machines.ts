@@ -1,6 +1,6 @@
 /** Faults of the machine below a member: a full disk, and a clock that is an hour ahead. */
 import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
+import type { Scenario } from "../scenario.ts";
 
 const REFUSES_WITHIN_MS = 30_000;
 const SETTLED_WITHIN_MS = 20_000;

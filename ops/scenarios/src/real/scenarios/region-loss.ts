@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { expectThat, seconds, until, untilEqual } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
+import type { Scenario } from "../scenario.ts";
 
 const WRITES_PER_SECOND = 100;
 const ROUNDS = { full: 20, short: 1 };

@@ -2,8 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
 import { expectThat, seconds, untilEqual, untilJoined } from "@patina/testkit";
-import type { Scenario } from "../scenario.js";
-import { expectNoDeaths, isDeadForAll } from "./deaths.js";
+import type { Scenario } from "../scenario.ts";
+import { expectNoDeaths, isDeadForAll } from "./deaths.ts";
 
 const PAUSED_MS = 12_000;
 const BACK_WITHIN_MS = 5000;

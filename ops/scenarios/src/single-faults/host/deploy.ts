@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { ask } from "./ask.js";
-import { APP, type HostOrder, META_FILE, sharedMs } from "./order.js";
+import { ask } from "./ask.ts";
+import { APP, type HostOrder, META_FILE, sharedMs } from "./order.ts";
 
 const REPLACE_EVERY_MS = 6000;
 /** Gives each machine a port of its own. */

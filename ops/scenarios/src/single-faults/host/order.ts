@@ -1,6 +1,6 @@
 /** What the scenario and the program on each worker tell each other. */
 import { machineNs } from "@patina/system";
-import type { Request } from "../judge.js";
+import type { Request } from "../judge.ts";
 
 /** The app of the guide's configurations for proxies. */
 export const APP = "hello";

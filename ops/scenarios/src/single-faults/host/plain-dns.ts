@@ -3,7 +3,7 @@ import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
-import type { HostOrder } from "./order.js";
+import type { HostOrder } from "./order.ts";
 
 const LOOK_UP_EVERY_MS = 1000;
 

@@ -1,11 +1,11 @@
 /** The one process on each worker that runs its machines and its deploy, and sends the requests of its three clients. */
 import type { RequestOptions } from "node:http";
 import { messageOf } from "@patina/base";
-import { type Client, CLIENTS, type Request } from "../judge.js";
-import { ask } from "./ask.js";
-import { Deploy } from "./deploy.js";
-import { CRASH_SIGNAL, type HostOrder, type Line, sharedMs } from "./order.js";
-import { PlainDns } from "./plain-dns.js";
+import { type Client, CLIENTS, type Request } from "../judge.ts";
+import { ask } from "./ask.ts";
+import { Deploy } from "./deploy.ts";
+import { CRASH_SIGNAL, type HostOrder, type Line, sharedMs } from "./order.ts";
+import { PlainDns } from "./plain-dns.ts";
 
 const REQUEST_EVERY_MS = 250;
 

@@ -1,8 +1,8 @@
 /** Accidents of what all workers depend on: the routers, the resolver and the store. */
 import { must, type Rng } from "@patina/base";
 import { expectThat } from "@patina/testkit";
-import { GLOBAL, patina, REGIONS, type Scene } from "../world.js";
-import { fromNowOn, type Happening } from "./happening.js";
+import { GLOBAL, patina, REGIONS, type Scene } from "../world.ts";
+import { fromNowOn, type Happening } from "./happening.ts";
 
 /** Workers keep the machines of other regions as last known. */
 export function routersDown({ fleet, claimed, blank }: Scene): Happening | undefined {

@@ -2,10 +2,10 @@
 import type { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Host, Machine } from "@patina/testkit";
-import type { Fault } from "../../runner/plan.js";
-import type { Allowance } from "../checks/verdicts.js";
-import { DELAYS_MS } from "../delays.js";
-import { BYSTANDERS_REGION, disturb, GLOBAL, machinesOn, type Scene } from "../world.js";
+import type { Fault } from "../../runner/plan.ts";
+import type { Allowance } from "../checks/verdicts.ts";
+import { DELAYS_MS } from "../delays.ts";
+import { BYSTANDERS_REGION, disturb, GLOBAL, machinesOn, type Scene } from "../world.ts";
 
 export interface Happening extends Required<Fault> {
   readonly allowance: Allowance;

@@ -2,11 +2,11 @@
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Host } from "@patina/testkit";
-import type { Allowance } from "../checks/verdicts.js";
-import { DELAYS_MS } from "../delays.js";
-import { SERVED_APP } from "../services.js";
-import { machinesOn, type Scene, startBlank } from "../world.js";
-import { type AtHost, fromNowOn, type Happening, whileAway } from "./happening.js";
+import type { Allowance } from "../checks/verdicts.ts";
+import { DELAYS_MS } from "../delays.ts";
+import { SERVED_APP } from "../services.ts";
+import { machinesOn, type Scene, startBlank } from "../world.ts";
+import { type AtHost, fromNowOn, type Happening, whileAway } from "./happening.ts";
 
 /** TLS sees the wrong clock, and the year's last certificates are two days from their start or end. */
 const WRONG_BY_HOURS = [2, -2, 30, -30];

@@ -3,8 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Fleet, Host } from "@patina/testkit";
-import type { Allowance, WrongEndpoint } from "../checks/verdicts.js";
-import { DELAYS_MS } from "../delays.js";
+import type { Allowance, WrongEndpoint } from "../checks/verdicts.ts";
+import { DELAYS_MS } from "../delays.ts";
 import {
   bystandersWorker,
   disturb,
@@ -14,8 +14,8 @@ import {
   ROAMING_APP,
   type Scene,
   workersOf,
-} from "../world.js";
-import { fromNowOn, type Happening, type Prepare } from "./happening.js";
+} from "../world.ts";
+import { fromNowOn, type Happening, type Prepare } from "./happening.ts";
 
 type Packets = NonNullable<Parameters<Fleet["drop"]>[1]>;
 

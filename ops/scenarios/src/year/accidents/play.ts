@@ -1,14 +1,14 @@
 /** Plays an accident, and lets its allowance hold until the fleet has had time to recover. */
 import { Rng } from "@patina/base";
-import { type Fault, playFault } from "../../runner/plan.js";
-import { DELAYS_MS } from "../delays.js";
-import type { Accident, PlannedAccident } from "../plan.js";
-import type { Scene } from "../world.js";
-import { atHost, type Prepare } from "./happening.js";
-import { clone, crash, diskLoss, freeze, fullDisk, powerLoss, registrarDown, wrongClock } from "./hosts.js";
-import { cutHost, cutRegion, dropInRegion, routerBehind } from "./network.js";
-import { oldDisk, reusedName, scaleIn } from "./replaced-hosts.js";
-import { resolverDown, routersDown, storeDamage, storeDown } from "./dependencies.js";
+import { type Fault, playFault } from "../../runner/plan.ts";
+import { DELAYS_MS } from "../delays.ts";
+import type { Accident, PlannedAccident } from "../plan.ts";
+import type { Scene } from "../world.ts";
+import { atHost, type Prepare } from "./happening.ts";
+import { clone, crash, diskLoss, freeze, fullDisk, powerLoss, registrarDown, wrongClock } from "./hosts.ts";
+import { cutHost, cutRegion, dropInRegion, routerBehind } from "./network.ts";
+import { oldDisk, reusedName, scaleIn } from "./replaced-hosts.ts";
+import { resolverDown, routersDown, storeDamage, storeDown } from "./dependencies.ts";
 
 const PREPARE: Readonly<Record<Accident, Prepare>> = {
   crash: atHost(crash),

@@ -5,11 +5,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type Host, until } from "@patina/testkit";
-import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { ownAppOf, startOwnApp } from "../operations/apps.js";
-import { addHost, takeOver } from "../operations/hosts.js";
-import { machinesOn, patina, REGIONS, type Scene, startBlank } from "../world.js";
-import { type AtHost, type Happening, whileAway } from "./happening.js";
+import { DELAYS_MS, WITHIN_MS } from "../delays.ts";
+import { ownAppOf, startOwnApp } from "../operations/apps.ts";
+import { addHost, takeOver } from "../operations/hosts.ts";
+import { machinesOn, patina, REGIONS, type Scene, startBlank } from "../world.ts";
+import { type AtHost, type Happening, whileAway } from "./happening.ts";
 
 /** All hosts of the proxy's region but one are terminated, with no drain or removal. Days later an operator removes and replaces them. */
 export function scaleIn(scene: Scene, rng: Rng): Happening {

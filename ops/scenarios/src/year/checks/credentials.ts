@@ -4,9 +4,9 @@ import { PatinaClient } from "@patina/api/client";
 import { signIdentity } from "@patina/security";
 import { monotonicMs } from "@patina/system";
 import { type Fleet, type Host, succeeds, until } from "@patina/testkit";
-import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { Repeating } from "../repeating.js";
-import type { Verdicts } from "./verdicts.js";
+import { DELAYS_MS, WITHIN_MS } from "../delays.ts";
+import { Repeating } from "../repeating.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 const TRY_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 2000;

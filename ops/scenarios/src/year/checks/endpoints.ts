@@ -8,10 +8,10 @@ import {
   type Subject,
   type Verdict,
 } from "@patina/testkit";
-import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { SERVED_APP } from "../services.js";
-import { bystandersWorker, LARGE_APP, ROAMING_APP, type World } from "../world.js";
-import { Stalls } from "./stalls.js";
+import { DELAYS_MS, WITHIN_MS } from "../delays.ts";
+import { SERVED_APP } from "../services.ts";
+import { bystandersWorker, LARGE_APP, ROAMING_APP, type World } from "../world.ts";
+import { Stalls } from "./stalls.ts";
 import {
   type Allowance,
   type Check,
@@ -20,7 +20,7 @@ import {
   excusesEndpoint,
   type Verdicts,
   type WrongEndpoint,
-} from "./verdicts.js";
+} from "./verdicts.ts";
 
 const ASK_EVERY_MS = 3000;
 /** A worker that reaches no router names this gap, since it does not know the other regions. */

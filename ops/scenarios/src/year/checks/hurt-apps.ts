@@ -1,9 +1,9 @@
 /** `patina status` must name each app that has no passing machine in a region, and no other. */
 import type { Fleet, Machine } from "@patina/testkit";
 import { monotonicMs } from "@patina/system";
-import { DELAYS_MS } from "../delays.js";
-import { sureMachines } from "./sure.js";
-import type { Verdicts } from "./verdicts.js";
+import { DELAYS_MS } from "../delays.ts";
+import { sureMachines } from "./sure.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 /** A finding in the command's JSON. */
 interface Printed {

@@ -2,9 +2,9 @@
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type Fleet, type Host, succeeds } from "@patina/testkit";
-import { Repeating } from "../repeating.js";
-import { workersOf } from "../world.js";
-import type { Verdicts } from "./verdicts.js";
+import { Repeating } from "../repeating.ts";
+import { workersOf } from "../world.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 export const LEDGER_TABLE = "CREATE TABLE ledger (id INTEGER NOT NULL PRIMARY KEY, note TEXT NOT NULL DEFAULT '');";
 

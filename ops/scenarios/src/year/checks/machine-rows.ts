@@ -1,7 +1,7 @@
 /** Every agent of a region must have exactly the rows of the machines that run there. */
 import { DEFAULT_APP, type Fleet } from "@patina/testkit";
-import { LARGE_APP } from "../world.js";
-import type { Verdicts } from "./verdicts.js";
+import { LARGE_APP } from "../world.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 const APPS = [DEFAULT_APP, LARGE_APP];
 

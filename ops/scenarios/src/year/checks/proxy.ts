@@ -1,9 +1,9 @@
 /** HAProxy with the guide's configuration, and users who send it requests all year. */
 import { type Fleet, proxyConfig, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
-import { WITHIN_MS } from "../delays.js";
-import { SERVED_APP } from "../services.js";
-import { Traffic } from "./traffic.js";
-import type { Verdicts } from "./verdicts.js";
+import { WITHIN_MS } from "../delays.ts";
+import { SERVED_APP } from "../services.ts";
+import { Traffic } from "./traffic.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 const REQUEST_EVERY_MS = 200;
 

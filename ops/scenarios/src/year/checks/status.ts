@@ -1,9 +1,9 @@
 /** Runs `patina status` all year. It must fail while an answer stays wrong, whatever excuses that answer. */
 import { monotonicMs } from "@patina/system";
-import { DELAYS_MS } from "../delays.js";
-import { Repeating } from "../repeating.js";
-import type { World } from "../world.js";
-import type { Wrong } from "./verdicts.js";
+import { DELAYS_MS } from "../delays.ts";
+import { Repeating } from "../repeating.ts";
+import type { World } from "../world.ts";
+import type { Wrong } from "./verdicts.ts";
 
 const LOOK_EVERY_MS = 1000;
 /** The pause between two runs while all answers are right. The command shares the cores with the agents. */

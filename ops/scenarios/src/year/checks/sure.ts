@@ -1,7 +1,7 @@
 /** Tells which machines the routers have no reason to leave out. The checks of traffic and of hurt apps build on that. */
 import type { Fleet, Machine } from "@patina/testkit";
-import { GLOBAL } from "../world.js";
-import { excusesEndpoint, type Verdicts, type WrongEndpoint } from "./verdicts.js";
+import { GLOBAL } from "../world.ts";
+import { excusesEndpoint, type Verdicts, type WrongEndpoint } from "./verdicts.ts";
 
 /** The machines of an app that have run ever since this time, and that no drain or accident may have hidden meanwhile. */
 export function sureMachines(

@@ -1,10 +1,10 @@
 /** Requests through the proxy must stay in the nearest region while that is healthy, and reach each of its machines. */
 import type { Fleet, Machine } from "@patina/testkit";
-import { DELAYS_MS } from "../delays.js";
-import { SERVED_APP } from "../services.js";
-import { REGIONS } from "../world.js";
-import { sureMachines } from "./sure.js";
-import type { Verdicts } from "./verdicts.js";
+import { DELAYS_MS } from "../delays.ts";
+import { SERVED_APP } from "../services.ts";
+import { REGIONS } from "../world.ts";
+import { sureMachines } from "./sure.ts";
+import type { Verdicts } from "./verdicts.ts";
 
 /** HAProxy takes its machines in turn, but first checks one that has returned. These are the requests of 15 seconds. */
 const PASSED_OVER_MAX = 75;

@@ -1,7 +1,7 @@
 /** Collects the promises that a year has seen broken, and the allowances that a present fault gives. */
 import { monotonicMs } from "@patina/system";
 import type { Host, Machine, Subject } from "@patina/testkit";
-import { DELAYS_MS } from "../delays.js";
+import { DELAYS_MS } from "../delays.ts";
 
 export type Check =
   | "rows"

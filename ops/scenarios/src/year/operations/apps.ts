@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, type Host } from "@patina/testkit";
-import { bystandersWorker, LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "../world.js";
+import { bystandersWorker, LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "../world.ts";
 
 const DEPLOYED_WORKERS = 3;
 const MOVES = 2;

@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, type Host, type Machine, until } from "@patina/testkit";
-import { whileAway } from "../accidents/happening.js";
-import { DELAYS_MS, WITHIN_MS } from "../delays.js";
+import { whileAway } from "../accidents/happening.ts";
+import { DELAYS_MS, WITHIN_MS } from "../delays.ts";
 import {
   GLOBAL,
   keepDistance,
@@ -15,8 +15,8 @@ import {
   startBlank,
   whereIs,
   workersOf,
-} from "../world.js";
-import { startOwnApp } from "./apps.js";
+} from "../world.ts";
+import { startOwnApp } from "./apps.ts";
 
 const MACHINES_PER_WORKER = 8;
 

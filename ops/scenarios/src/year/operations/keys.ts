@@ -1,7 +1,7 @@
 /** Operations on credentials and keys. */
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
-import { patina, type Scene, whereIs } from "../world.js";
+import { patina, type Scene, whereIs } from "../world.ts";
 
 const ROTATION_ROUNDS = 3;
 

@@ -2,11 +2,11 @@
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { expectThat, type Host } from "@patina/testkit";
-import { fromNowOn } from "../accidents/happening.js";
-import type { Allowance } from "../checks/verdicts.js";
-import { DELAYS_MS } from "../delays.js";
-import { SERVED_APP } from "../services.js";
-import { disturb, patina, REGIONS, type Scene, startBlank } from "../world.js";
+import { fromNowOn } from "../accidents/happening.ts";
+import type { Allowance } from "../checks/verdicts.ts";
+import { DELAYS_MS } from "../delays.ts";
+import { SERVED_APP } from "../services.ts";
+import { disturb, patina, REGIONS, type Scene, startBlank } from "../world.ts";
 
 const DELETED_BY_MISTAKE = 20;
 

@@ -1,8 +1,8 @@
 /** Short histories with checkpoints. `whole-scopes.cpu.proof.test.ts` searches the scopes to their full depth. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { exploreCheckpoints } from "./explore-checkpoints.js";
-import { CHECKPOINT_SCOPES, historiesOf } from "./model.js";
+import { exploreCheckpoints } from "./explore-checkpoints.ts";
+import { CHECKPOINT_SCOPES, historiesOf } from "./model.ts";
 
 test.each([
   "write 0 · checkpoint 0 · checkpoint 1",

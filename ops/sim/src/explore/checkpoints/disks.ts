@@ -23,7 +23,7 @@ import {
   takeImage,
   TOKENS,
 } from "@patina/database";
-import { FIRST, partsOf } from "./model.js";
+import { FIRST, partsOf } from "./model.ts";
 
 const CLUSTER = "iad";
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";

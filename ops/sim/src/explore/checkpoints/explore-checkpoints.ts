@@ -5,9 +5,9 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
-import { SCRATCH_DIR } from "../../machine/scratch.js";
-import { Disks } from "./disks.js";
-import { after, BEGINNING, checkpointed, factOf, type History, idsIn, type Model } from "./model.js";
+import { SCRATCH_DIR } from "../../machine/scratch.ts";
+import { Disks } from "./disks.ts";
+import { after, BEGINNING, checkpointed, factOf, type History, idsIn, type Model } from "./model.ts";
 
 export interface ExploredCheckpoints {
   /** False if the time ran out. */

@@ -4,8 +4,8 @@
  */
 import { thisPartOf } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { exploreCheckpoints } from "./explore-checkpoints.js";
-import { CHECKPOINT_SCOPES, historiesOf } from "./model.js";
+import { exploreCheckpoints } from "./explore-checkpoints.ts";
+import { CHECKPOINT_SCOPES, historiesOf } from "./model.ts";
 
 /** About a minute's work. */
 const STATES_PER_TEST = 1500;

@@ -2,10 +2,10 @@
 import { createHash } from "node:crypto";
 import { locateMachines } from "@patina/endpoints";
 import { MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS } from "@patina/moves";
-import type { Explorable } from "../search.js";
-import type { MoveScope } from "./scopes.js";
-import { choicesOf, create, move, pass, sendLate, settle, takeStep } from "./steps.js";
-import { type Answer, MoveWorld, REGIONS } from "./world.js";
+import type { Explorable } from "../search.ts";
+import type { MoveScope } from "./scopes.ts";
+import { choicesOf, create, move, pass, sendLate, settle, takeStep } from "./steps.ts";
+import { type Answer, MoveWorld, REGIONS } from "./world.ts";
 
 export function exploredMoves(scope: MoveScope): Explorable<MoveWorld> {
   return {

@@ -1,8 +1,8 @@
 /** Short histories of moves between regions. `npm run explore` tries the scopes at their full length. */
 import { expect, test } from "vitest";
-import { explore } from "../search.js";
-import { exploredMoves, replayMoves } from "./explored-moves.js";
-import { MOVE_SCOPES } from "./scopes.js";
+import { explore } from "../search.ts";
+import { exploredMoves, replayMoves } from "./explored-moves.ts";
+import { MOVE_SCOPES } from "./scopes.ts";
 
 test.each([
   "move web fra · move web syd · week syd · move web fra",

@@ -8,8 +8,8 @@ import {
   planSettling,
   type SettlementPlan,
 } from "@patina/moves";
-import type { MoveScope, MoveStepKind } from "./scopes.js";
-import { type MoveWorld, REGIONS } from "./world.js";
+import type { MoveScope, MoveStepKind } from "./scopes.ts";
+import { type MoveWorld, REGIONS } from "./world.ts";
 
 const DAY_MS = 86_400_000;
 const STEPS_MAX = 20;

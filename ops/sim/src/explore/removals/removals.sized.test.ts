@@ -1,7 +1,7 @@
 /** A running worker wins over any guess about it, and users' orders win over both. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { playRemovals } from "./removals.js";
+import { playRemovals } from "./removals.ts";
 
 test.each([
   ["a lone host and the region drop each other's rows", "alone 2 · guess 2 0 · guess 2 1 · guess 0 2"],

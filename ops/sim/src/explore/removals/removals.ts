@@ -4,12 +4,12 @@
  */
 import { must, originNode, Rng, type RowWrite, type Write } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
-import { rowsOf } from "../check.js";
-import { choicesOf, type Scope } from "../choices.js";
-import { beginExploring, endExploring } from "../controlled-chance.js";
-import { DiskFolders, ExploredFileStore } from "../explored-file-store.js";
-import { PASSES_MAX, settle, takeStep } from "../steps.js";
-import { World } from "../world.js";
+import { rowsOf } from "../check.ts";
+import { choicesOf, type Scope } from "../choices.ts";
+import { beginExploring, endExploring } from "../controlled-chance.ts";
+import { DiskFolders, ExploredFileStore } from "../explored-file-store.ts";
+import { PASSES_MAX, settle, takeStep } from "../steps.ts";
+import { World } from "../world.ts";
 
 const SCOPE: Scope = {
   members: 3,

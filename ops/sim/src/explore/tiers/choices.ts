@@ -1,6 +1,6 @@
 /** Lists the possible next steps between the tiers within the limits of a scope. */
-import { limitOf, machineOf, OTHER_APP, type StepOptions } from "./steps.js";
-import type { Agent, TwoTiers } from "./two-tiers.js";
+import { limitOf, machineOf, OTHER_APP, type StepOptions } from "./steps.ts";
+import type { Agent, TwoTiers } from "./two-tiers.ts";
 
 /** What to explore between the tiers, and how often each kind of step may happen. */
 export interface TierScope extends StepOptions {

@@ -14,9 +14,9 @@ import {
   type Refusal,
   MemoryIndex,
 } from "@patina/router";
-import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
-import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";
-import { judgePublication, type Publication } from "../../tiers/global/judge-publication.js";
+import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.ts";
+import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.ts";
+import { judgePublication, type Publication } from "../../tiers/global/judge-publication.ts";
 
 const NOTHING_OFF = { tables: [], origins: [], features: [] };
 

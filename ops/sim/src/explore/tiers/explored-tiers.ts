@@ -1,13 +1,13 @@
 /** Regions, publishers and the index as the search explores them, and single histories for tests and `--replay`. */
 import { testPublisherConfig } from "@patina/publisher";
 import { defaultAdmissionConfig } from "@patina/router";
-import { deepCopy } from "../deep-copy.js";
-import type { Explorable } from "../search.js";
-import { choicesOf, type TierScope } from "./choices.js";
-import { disagreements } from "./rules.js";
-import { fingerprintOf } from "./state-text.js";
-import { heal, settle, takeStep } from "./steps.js";
-import { TwoTiers } from "./two-tiers.js";
+import { deepCopy } from "../deep-copy.ts";
+import type { Explorable } from "../search.ts";
+import { choicesOf, type TierScope } from "./choices.ts";
+import { disagreements } from "./rules.ts";
+import { fingerprintOf } from "./state-text.ts";
+import { heal, settle, takeStep } from "./steps.ts";
+import { TwoTiers } from "./two-tiers.ts";
 
 /** Before the first step, every agent and publisher has started, and the index agrees with the regions. */
 const START_MS = 10_000;

@@ -1,7 +1,7 @@
 /** Replays histories between a region and the global tier that once ended with a wrong index. */
 import { describe, expect, test } from "vitest";
-import { replayTiers } from "./explored-tiers.js";
-import { TIER_SCOPES, type TierScopeName } from "./scopes.js";
+import { replayTiers } from "./explored-tiers.ts";
+import { TIER_SCOPES, type TierScopeName } from "./scopes.ts";
 
 type History = readonly [what: string, scope: TierScopeName, history: string];
 

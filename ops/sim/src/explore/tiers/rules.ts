@@ -4,11 +4,11 @@
  */
 import { gradeOf } from "@patina/placement";
 import type { PlacementClass } from "@patina/publisher";
-import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
-import { SETTLED_AFTER_MS } from "../../tiers/checkers/truth.js";
-import type { Core } from "./core.js";
-import { MachineRows } from "./region-view.js";
-import type { TwoTiers } from "./two-tiers.js";
+import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.ts";
+import { SETTLED_AFTER_MS } from "../../tiers/checkers/truth.ts";
+import type { Core } from "./core.ts";
+import { MachineRows } from "./region-view.ts";
+import type { TwoTiers } from "./two-tiers.ts";
 
 /** By then the row of a new app has replaced every earlier one, also after a lost message. */
 const PUBLISHED_AFTER_MS = 2000;

@@ -1,5 +1,5 @@
 /** The scopes between the tiers that can be explored, by name. Every test run explores the smallest one completely. */
-import type { TierScope } from "./choices.js";
+import type { TierScope } from "./choices.ts";
 
 const HOUR_MS = 3_600_000;
 const running = ["run 0 a", "wait 9000"];

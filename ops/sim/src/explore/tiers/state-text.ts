@@ -1,7 +1,7 @@
 /** Writes the state of two tiers as text that is equal for worlds that will behave in the same way. */
 import { createHash } from "node:crypto";
 import { hlcFromMs } from "@patina/base";
-import { type TwoTiers, WALL_MS } from "./two-tiers.js";
+import { type TwoTiers, WALL_MS } from "./two-tiers.ts";
 
 /** Fields that later behaviour does not depend on: counters, caches, and what `used` limits. */
 const LEFT_OUT = new Set([

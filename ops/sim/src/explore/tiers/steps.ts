@@ -1,8 +1,8 @@
 /** Performs the steps of a history between the tiers. A step is a short text, so that a history can be kept in a test. */
 import { must } from "@patina/base";
 import type { PlacementClass } from "@patina/publisher";
-import { disagreements, forgetRunning, watch } from "./rules.js";
-import type { Agent, Trap, TwoTiers } from "./two-tiers.js";
+import { disagreements, forgetRunning, watch } from "./rules.ts";
+import type { Agent, Trap, TwoTiers } from "./two-tiers.ts";
 
 /** Steps that share a limit, with the name of the limit. Steps of `UNLIMITED` end a fault. */
 const LIMIT_OF: Readonly<Record<string, string>> = {

@@ -7,10 +7,10 @@
  */
 import { type Hlc, HlcClock, hlcFromMs, must, type Now, rendezvous, unreachable } from "@patina/base";
 import { Publisher, type PublisherEffect, type PublisherInput, testPublisherConfig } from "@patina/publisher";
-import { answerAudit } from "../../tiers/global/answer-audit.js";
-import type { IndexState } from "../../tiers/global/index-table.js";
-import { Core } from "./core.js";
-import { apiOf, ExploredView, type Machine, MachineRows } from "./region-view.js";
+import { answerAudit } from "../../tiers/global/answer-audit.ts";
+import type { IndexState } from "../../tiers/global/index-table.ts";
+import { Core } from "./core.ts";
+import { apiOf, ExploredView, type Machine, MachineRows } from "./region-view.ts";
 
 const START_MS = 1_000_000;
 export const WALL_MS = 1_800_000_000_000;

@@ -6,7 +6,7 @@
  * the writes which an agent acknowledged after missing its turn are also reported.
  */
 import { placeOf, TURN_LIMITS } from "@patina/backup";
-import type { Explorable } from "../search.js";
+import type { Explorable } from "../search.ts";
 import {
   acceptsWrites,
   advance,
@@ -19,7 +19,7 @@ import {
   restart,
   RESTART_MS,
   STORE_POLL_MS,
-} from "./turn-agent.js";
+} from "./turn-agent.ts";
 
 const TICK_MS = 500;
 /** A history ends once nothing has changed for this long, which exceeds every limit. */

@@ -1,7 +1,7 @@
 /** Searches the turns of a rollback with more agents and more faults than the quick tier can. */
 import { expect, test } from "vitest";
-import { explore } from "../search.js";
-import { exploredTurns } from "./explored-turns.js";
+import { explore } from "../search.ts";
+import { exploredTurns } from "./explored-turns.ts";
 
 test.each([
   { agents: 2, faults: 2, keepLeased: true },

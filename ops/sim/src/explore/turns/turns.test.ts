@@ -1,7 +1,7 @@
 /** A rollback's turns end, and keep the other agents serving, whenever the command, an agent or its store fails. */
 import { expect, test } from "vitest";
-import { explore } from "../search.js";
-import { exploredTurns } from "./explored-turns.js";
+import { explore } from "../search.ts";
+import { exploredTurns } from "./explored-turns.ts";
 
 test.each([
   { agents: 1, faults: 1, keepLeased: true },

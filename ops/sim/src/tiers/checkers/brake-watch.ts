@@ -1,8 +1,8 @@
 /** T9: a publisher that loses sight of its region may remove only a few rows from the index. */
 import { testPublisherConfig } from "@patina/publisher";
-import type { RegionAgent } from "../region/region-agent.js";
-import type { RegionSite } from "../region/region-site.js";
-import type { TierWorld } from "../world/tier-world.js";
+import type { RegionAgent } from "../region/region-agent.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import type { TierWorld } from "../world/tier-world.ts";
 
 export class BrakeWatch {
   readonly #world: TierWorld;

@@ -19,11 +19,11 @@
  */
 import { compareStamps, type Stamp } from "@patina/base";
 import { testPublisherConfig } from "@patina/publisher";
-import type { GlobalAgent } from "../global/global-agent.js";
-import { idOf, type IndexTable } from "../global/index-table.js";
-import type { RegionSite } from "../region/region-site.js";
-import type { TierWorld } from "../world/tier-world.js";
-import { textOf } from "./truth.js";
+import type { GlobalAgent } from "../global/global-agent.ts";
+import { idOf, type IndexTable } from "../global/index-table.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import type { TierWorld } from "../world/tier-world.ts";
+import { textOf } from "./truth.ts";
 
 const QUARANTINED_MAX = 1000;
 

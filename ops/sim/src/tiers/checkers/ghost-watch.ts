@@ -1,5 +1,5 @@
 /** Measures the age of the oldest ghost: a row of the index for an app that no agent of its region has. */
-import type { TierWorld } from "../world/tier-world.js";
+import type { TierWorld } from "../world/tier-world.ts";
 
 export class GhostWatch {
   readonly #world: TierWorld;

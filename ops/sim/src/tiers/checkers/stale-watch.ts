@@ -1,9 +1,9 @@
 /** Judges whether stale agents turn to current ones: rules T14 and T15. It asks them all the time while their fault lasts. */
 import type { AppSnapshot, View } from "@patina/view";
-import { TIER_VIEW_CONFIG } from "../links/settings.js";
-import type { TierFault } from "../plan/tier-fault.js";
-import type { RegionSite } from "../region/region-site.js";
-import type { TierWorld } from "../world/tier-world.js";
+import { TIER_VIEW_CONFIG } from "../links/settings.ts";
+import type { TierFault } from "../plan/tier-fault.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import type { TierWorld } from "../world/tier-world.ts";
 
 export type StaleFault = Extract<TierFault, { kind: "worker-stale" | "router-stale" }>;
 

@@ -4,8 +4,8 @@
  */
 import { appNameProblem } from "@patina/base";
 import type { PlacementClass } from "@patina/placement";
-import type { RegionSite } from "../region/region-site.js";
-import type { TierWorld } from "../world/tier-world.js";
+import type { RegionSite } from "../region/region-site.ts";
+import type { TierWorld } from "../world/tier-world.ts";
 
 /** Until then a router may not know the app: freshness, an audit and a retry, each at its longest. */
 export const SETTLED_AFTER_MS = 8000;

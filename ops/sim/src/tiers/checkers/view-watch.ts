@@ -1,8 +1,8 @@
 /** Judges the answers of the routers' and the workers' views: rules T5, T7, and T11 to T13. */
 import { asAppError, type Hlc } from "@patina/base";
 import type { AppSnapshot, View } from "@patina/view";
-import { TIER_VIEW_CONFIG } from "../links/settings.js";
-import type { TierWorld } from "../world/tier-world.js";
+import { TIER_VIEW_CONFIG } from "../links/settings.ts";
+import type { TierWorld } from "../world/tier-world.ts";
 
 export interface NamedView {
   readonly name: string;

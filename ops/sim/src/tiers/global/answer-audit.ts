@@ -2,7 +2,7 @@
 import { amongParts, partOf } from "@patina/base";
 import type { AuditRequest, PublisherInput, IndexedRow } from "@patina/publisher";
 import type { MemoryIndex } from "@patina/router";
-import type { IndexTable } from "./index-table.js";
+import type { IndexTable } from "./index-table.ts";
 
 export interface Audited {
   readonly memoryIndex: MemoryIndex;

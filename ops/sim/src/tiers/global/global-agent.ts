@@ -25,9 +25,9 @@ import {
   startRouter,
 } from "@patina/router";
 import type { Clock, Connect, RegionPart } from "@patina/view";
-import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
-import { changedRowOf, type IndexState, IndexTable } from "./index-table.js";
-import { judgePublication, type Publication } from "./judge-publication.js";
+import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.ts";
+import { changedRowOf, type IndexState, IndexTable } from "./index-table.ts";
+import { judgePublication, type Publication } from "./judge-publication.ts";
 
 /** The production settings, but with shorter ages to match the publishers' shorter times. */
 export const TIER_ROUTER_CONFIG: RouterConfig = {

@@ -7,15 +7,15 @@ import type { AuditRequest, PublisherInput, Heartbeat, PublishedHeartbeat, Summa
 import { gradeOf } from "@patina/placement";
 import type { Refusal } from "@patina/router";
 import type { Connect, RegionPart } from "@patina/view";
-import { connect } from "../links/connection.js";
-import { processClock } from "../links/process-clock.js";
-import type { DiskFate } from "../plan/tier-fault.js";
-import type { Site } from "../world/fleet-network.js";
-import type { TierWorld } from "../world/tier-world.js";
-import { answerAudit } from "./answer-audit.js";
-import { GlobalAgent, TIER_ROUTER_CONFIG } from "./global-agent.js";
-import type { IndexState } from "./index-table.js";
-import type { Publication } from "./judge-publication.js";
+import { connect } from "../links/connection.ts";
+import { processClock } from "../links/process-clock.ts";
+import type { DiskFate } from "../plan/tier-fault.ts";
+import type { Site } from "../world/fleet-network.ts";
+import type { TierWorld } from "../world/tier-world.ts";
+import { answerAudit } from "./answer-audit.ts";
+import { GlobalAgent, TIER_ROUTER_CONFIG } from "./global-agent.ts";
+import type { IndexState } from "./index-table.ts";
+import type { Publication } from "./judge-publication.ts";
 
 const ROUND_MS = 500;
 /** How long a global agent collects doubts about a region's rows before it reports them. */

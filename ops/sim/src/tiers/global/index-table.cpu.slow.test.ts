@@ -5,8 +5,8 @@ import type { Change, RowWrite } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { placementWrites } from "@patina/router";
 import { expect, test } from "vitest";
-import { SCRATCH_DIR } from "../../machine/scratch.js";
-import { type IndexState, IndexTable } from "./index-table.js";
+import { SCRATCH_DIR } from "../../machine/scratch.ts";
+import { type IndexState, IndexTable } from "./index-table.ts";
 import * as fc from "fast-check";
 
 const schemaSql = readFileSync(new URL("../../../../../global/schema/010-placements.sql", import.meta.url), "utf8");

@@ -1,7 +1,7 @@
 /** Passes a publisher's message to the production admission, with what this global agent knows of the region. */
 import type { Hlc, Now } from "@patina/base";
 import { type Admission, lastHeartbeat, type Refusal, type MemoryIndex } from "@patina/router";
-import type { IndexTable } from "./index-table.js";
+import type { IndexTable } from "./index-table.ts";
 
 /** One message of a publisher. `holder` is the region whose credential signed it. */
 export interface Publication {

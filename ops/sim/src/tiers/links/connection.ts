@@ -1,7 +1,7 @@
 /** A link's connection in the virtual network. Like TCP it keeps the order, repeats what is lost, and waits through a cut. */
 import type { Channel, ChannelEvents, Feed, WireReply, LinkRequest } from "@patina/view";
-import type { Site } from "../world/fleet-network.js";
-import type { TierWorld } from "../world/tier-world.js";
+import type { Site } from "../world/fleet-network.ts";
+import type { TierWorld } from "../world/tier-world.ts";
 
 const REPEAT_AFTER_MS = 200;
 

@@ -1,6 +1,6 @@
 /** The clock of one simulated process. Its timers end with the process. */
 import type { Clock } from "@patina/view";
-import type { TierWorld } from "../world/tier-world.js";
+import type { TierWorld } from "../world/tier-world.ts";
 
 export function processClock(world: TierWorld, isRunning: () => boolean): Clock {
   return {

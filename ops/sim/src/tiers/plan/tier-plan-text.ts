@@ -1,6 +1,6 @@
 /** Prints plans of fleets, and reads them from files. */
 import { AppError } from "@patina/base";
-import { describeTierPlan, type TierPlan } from "./tier-plan.js";
+import { describeTierPlan, type TierPlan } from "./tier-plan.ts";
 
 /** One line for the fleet, then one per fault. */
 export function tierPlanText(plan: TierPlan): string {

@@ -3,7 +3,7 @@
  * in the plans of one cluster.
  */
 import { Rng } from "@patina/base";
-import type { TierFault, TimedTierFault } from "./tier-fault.js";
+import type { TierFault, TimedTierFault } from "./tier-fault.ts";
 
 export interface TierPlan {
   readonly regions: number;

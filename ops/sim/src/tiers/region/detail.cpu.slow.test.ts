@@ -5,8 +5,8 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
-import { SCRATCH_DIR } from "../../machine/scratch.js";
-import { Detail, type DetailEntry } from "./detail.js";
+import { SCRATCH_DIR } from "../../machine/scratch.ts";
+import { Detail, type DetailEntry } from "./detail.ts";
 
 const schemaSql = ["010-machines", "020-app-placement"]
   .map((name) => readFileSync(new URL(`../../../../../regional/schema/${name}.sql`, import.meta.url), "utf8"))

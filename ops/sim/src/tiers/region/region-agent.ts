@@ -5,7 +5,7 @@ import { CURRENT_REPLICA, type Hlc, HlcClock, replicaStateOf } from "@patina/bas
 import type { PlacementClass } from "@patina/placement";
 import { isFitToPublish, Publisher, type RegionMember, type RegionView, testPublisherConfig } from "@patina/publisher";
 import { type AppReply, type Clock, Feed, type RegionPart, replicaStatus, type View } from "@patina/view";
-import { Detail } from "./detail.js";
+import { Detail } from "./detail.ts";
 
 /** A peer that was not heard for the first time is suspect, and dead after the second. */
 const SUSPECT_AFTER_MS = 500;

@@ -4,14 +4,14 @@
  */
 import { must, unreachable } from "@patina/base";
 import type { PublisherEffect, PublisherInput } from "@patina/publisher";
-import type { Publication } from "../global/judge-publication.js";
-import { processClock } from "../links/process-clock.js";
-import type { DiskFate } from "../plan/tier-fault.js";
-import type { TierWorld } from "../world/tier-world.js";
-import type { Site } from "../world/fleet-network.js";
-import type { DetailEntry, MachineRow } from "./detail.js";
-import { RegionAgent } from "./region-agent.js";
-import { startWorkerView } from "./worker.js";
+import type { Publication } from "../global/judge-publication.ts";
+import { processClock } from "../links/process-clock.ts";
+import type { DiskFate } from "../plan/tier-fault.ts";
+import type { TierWorld } from "../world/tier-world.ts";
+import type { Site } from "../world/fleet-network.ts";
+import type { DetailEntry, MachineRow } from "./detail.ts";
+import { RegionAgent } from "./region-agent.ts";
+import { startWorkerView } from "./worker.ts";
 
 /** How often agents hear from each other and compare their data. */
 const ROUND_MS = 250;

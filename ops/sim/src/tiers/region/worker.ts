@@ -2,12 +2,12 @@
 import { rendezvous } from "@patina/base";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { View, WorkerSource } from "@patina/view";
-import { connect } from "../links/connection.js";
-import { processClock } from "../links/process-clock.js";
-import { TIER_ROUTER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
-import type { TierWorld } from "../world/tier-world.js";
-import type { RegionAgent } from "./region-agent.js";
-import type { RegionSite } from "./region-site.js";
+import { connect } from "../links/connection.ts";
+import { processClock } from "../links/process-clock.ts";
+import { TIER_ROUTER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.ts";
+import type { TierWorld } from "../world/tier-world.ts";
+import type { RegionAgent } from "./region-agent.ts";
+import type { RegionSite } from "./region-site.ts";
 
 export function startWorkerView(world: TierWorld, region: RegionSite, agent: RegionAgent): View {
   const { life } = agent;

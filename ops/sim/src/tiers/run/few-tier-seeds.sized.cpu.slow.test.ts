@@ -1,10 +1,10 @@
 /** A few fleets that run with every change. They must catch the bugs that `npm run mutants` plants in the tiers. */
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { shrinkPlan } from "../../shrink/shrink.js";
-import { parseTierPlan } from "../plan/tier-plan-text.js";
-import { tierPlanOf } from "../plan/tier-plan.js";
-import { runTierSeed } from "./run-tier-seed.js";
+import { shrinkPlan } from "../../shrink/shrink.ts";
+import { parseTierPlan } from "../plan/tier-plan-text.ts";
+import { tierPlanOf } from "../plan/tier-plan.ts";
+import { runTierSeed } from "./run-tier-seed.ts";
 
 /** In seed 290 a router withheld a change without counting its age. */
 const SEEDS = [...Array.from({ length: sized(10, 60) }, (_, n) => n + 1), 290];

@@ -6,12 +6,12 @@ import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { hash32, must } from "@patina/base";
 import type { Placement } from "@patina/placement";
-import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
-import { GhostWatch } from "../checkers/ghost-watch.js";
-import type { TierPlan } from "../plan/tier-plan.js";
-import { type TraceEvent, traceEvents } from "../testing/trace.js";
-import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.js";
-import { runTierSeed } from "./run-tier-seed.js";
+import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.ts";
+import { GhostWatch } from "../checkers/ghost-watch.ts";
+import type { TierPlan } from "../plan/tier-plan.ts";
+import { type TraceEvent, traceEvents } from "../testing/trace.ts";
+import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.ts";
+import { runTierSeed } from "./run-tier-seed.ts";
 
 const CALM: TierPlan = {
   regions: 6,

@@ -3,11 +3,11 @@
  * match the regions, and updates that keep every app's class must not change it.
  */
 import { assert } from "@patina/base";
-import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
-import type { TierPath } from "../checkers/findings.js";
-import { type TierPlan, tierPlanOf } from "../plan/tier-plan.js";
-import { APPS } from "../world/tier-clients.js";
-import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.js";
+import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.ts";
+import type { TierPath } from "../checkers/findings.ts";
+import { type TierPlan, tierPlanOf } from "../plan/tier-plan.ts";
+import { APPS } from "../world/tier-clients.ts";
+import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.ts";
 
 /** After healing, the index may be wrong for this long. */
 const QUIET_WITHIN_MS = 10_000;

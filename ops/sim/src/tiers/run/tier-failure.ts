@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { shrinkPlan, type Simplify } from "../../shrink/shrink.js";
-import { describeTierPlan, type TierPlan } from "../plan/tier-plan.js";
-import { tierPlanText } from "../plan/tier-plan-text.js";
-import { runTierSeed, type TierSeedResult } from "./run-tier-seed.js";
+import { shrinkPlan, type Simplify } from "../../shrink/shrink.ts";
+import { describeTierPlan, type TierPlan } from "../plan/tier-plan.ts";
+import { tierPlanText } from "../plan/tier-plan-text.ts";
+import { runTierSeed, type TierSeedResult } from "./run-tier-seed.ts";
 
 /** A seed takes some 150 ms, so these runs take a quarter of a minute at most. */
 const SHRINK_RUNS_MAX = 100;

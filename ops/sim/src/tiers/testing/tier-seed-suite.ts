@@ -2,10 +2,10 @@
  * Tests a range of fleet seeds: none has findings, and together they take every rare path. Several ranges can run side by side.
  */
 import { describe, expect, test } from "vitest";
-import { Tally } from "../../coverage/tally.js";
-import { TIER_PATHS } from "../checkers/findings.js";
-import { runTierSeed } from "../run/run-tier-seed.js";
-import { tierFailureText } from "../run/tier-failure.js";
+import { Tally } from "../../coverage/tally.ts";
+import { TIER_PATHS } from "../checkers/findings.ts";
+import { runTierSeed } from "../run/run-tier-seed.ts";
+import { tierFailureText } from "../run/tier-failure.ts";
 
 const SEEDS_PER_TEST = 20;
 

@@ -3,11 +3,11 @@
  * until the machine is where it wants it, or another move is under way.
  */
 import { type MachineAt, type MoveStep, planMove } from "@patina/moves";
-import type { DetailEntry } from "../region/detail.js";
-import type { RegionAgent } from "../region/region-agent.js";
-import type { RegionSite } from "../region/region-site.js";
-import type { Site } from "./fleet-network.js";
-import type { TierWorld } from "./tier-world.js";
+import type { DetailEntry } from "../region/detail.ts";
+import type { RegionAgent } from "../region/region-agent.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import type { Site } from "./fleet-network.ts";
+import type { TierWorld } from "./tier-world.ts";
 
 export const MOVED_APP = "trekker";
 const ID = `${MOVED_APP}-0`;

@@ -1,8 +1,8 @@
 /** Makes one agent stale for long, and changes machines meanwhile, so that it has to turn to a current one. */
-import { type StaleFault, StaleWatch } from "../checkers/stale-watch.js";
-import type { Cut } from "./fleet-network.js";
-import { APPS } from "./tier-clients.js";
-import type { TierWorld } from "./tier-world.js";
+import { type StaleFault, StaleWatch } from "../checkers/stale-watch.ts";
+import type { Cut } from "./fleet-network.ts";
+import { APPS } from "./tier-clients.ts";
+import type { TierWorld } from "./tier-world.ts";
 
 const DEPLOYED = APPS.slice(0, 3);
 const DEPLOY_EVERY_MS = 3000;

@@ -4,11 +4,11 @@
  */
 import { must, type Rng } from "@patina/base";
 import type { Placement } from "@patina/placement";
-import { type GlobalAgent, placementText } from "../global/global-agent.js";
-import type { MachineState } from "../region/detail.js";
-import type { RegionSite } from "../region/region-site.js";
-import { MOVED_APP } from "./movers.js";
-import type { TierWorld } from "./tier-world.js";
+import { type GlobalAgent, placementText } from "../global/global-agent.ts";
+import type { MachineState } from "../region/detail.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import { MOVED_APP } from "./movers.ts";
+import type { TierWorld } from "./tier-world.ts";
 
 export const APPS = Array.from({ length: 12 }, (_, i) => `app-${i}`);
 /** Asked for as often as others, but only movers write it. */

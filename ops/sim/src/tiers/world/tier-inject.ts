@@ -3,15 +3,15 @@
  * fault that does not fit is skipped.
  */
 import { APP_CHARS_MAX, hash32, hlcFromMs, unreachable } from "@patina/base";
-import type { GlobalAgent } from "../global/global-agent.js";
-import type { TierFault } from "../plan/tier-fault.js";
-import type { RegionAgent } from "../region/region-agent.js";
-import type { RegionSite } from "../region/region-site.js";
-import { SETTLED_AFTER_MS } from "../checkers/truth.js";
-import { MOVED_APP } from "./movers.js";
-import { cutFor, staleRouter, staleWorker } from "./stale-faults.js";
-import type { TierWorld } from "./tier-world.js";
-import type { Site } from "./fleet-network.js";
+import type { GlobalAgent } from "../global/global-agent.ts";
+import type { TierFault } from "../plan/tier-fault.ts";
+import type { RegionAgent } from "../region/region-agent.ts";
+import type { RegionSite } from "../region/region-site.ts";
+import { SETTLED_AFTER_MS } from "../checkers/truth.ts";
+import { MOVED_APP } from "./movers.ts";
+import { cutFor, staleRouter, staleWorker } from "./stale-faults.ts";
+import type { TierWorld } from "./tier-world.ts";
+import type { Site } from "./fleet-network.ts";
 
 /** A blind publisher sees one app in this many. */
 const SEEN_OF = 8;

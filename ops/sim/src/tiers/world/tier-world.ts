@@ -6,19 +6,19 @@
  *                 plan ─► inject (faults)                                     └► checkers
  */
 import { hash32, must, type Now, Rng } from "@patina/base";
-import { BrakeWatch } from "../checkers/brake-watch.js";
-import { TierFindings } from "../checkers/findings.js";
-import { Truth } from "../checkers/truth.js";
-import { ViewWatch } from "../checkers/view-watch.js";
-import { GlobalSites } from "../global/global-sites.js";
-import { TIER_WARM_UP_MS, type TierPlan } from "../plan/tier-plan.js";
-import { RegionSite } from "../region/region-site.js";
-import { Clocks } from "../../world/clocks.js";
-import { EventQueue } from "../../world/event-queue.js";
-import { Movers } from "./movers.js";
-import { TierClients } from "./tier-clients.js";
-import { injectTier } from "./tier-inject.js";
-import { type Site, FleetNetwork } from "./fleet-network.js";
+import { BrakeWatch } from "../checkers/brake-watch.ts";
+import { TierFindings } from "../checkers/findings.ts";
+import { Truth } from "../checkers/truth.ts";
+import { ViewWatch } from "../checkers/view-watch.ts";
+import { GlobalSites } from "../global/global-sites.ts";
+import { TIER_WARM_UP_MS, type TierPlan } from "../plan/tier-plan.ts";
+import { RegionSite } from "../region/region-site.ts";
+import { Clocks } from "../../world/clocks.ts";
+import { EventQueue } from "../../world/event-queue.ts";
+import { Movers } from "./movers.ts";
+import { TierClients } from "./tier-clients.ts";
+import { injectTier } from "./tier-inject.ts";
+import { type Site, FleetNetwork } from "./fleet-network.ts";
 
 /** When a call without an answer fails. */
 const CALL_TIMEOUT_MS = 400;

@@ -8,11 +8,11 @@ import {
   PutObjectLockConfigurationCommand,
   type S3Client,
 } from "@aws-sdk/client-s3";
-import { Retries } from "../../s3/retries.js";
-import { createS3Client } from "../../s3/s3-client.js";
-import { s3Error } from "../../s3/s3-error.js";
-import { DEFAULT_S3_LIMITS } from "../../s3/s3-limits.js";
-import { parseS3Url } from "../../s3/s3-url.js";
+import { Retries } from "../../s3/retries.ts";
+import { createS3Client } from "../../s3/s3-client.ts";
+import { s3Error } from "../../s3/s3-error.ts";
+import { DEFAULT_S3_LIMITS } from "../../s3/s3-limits.ts";
+import { parseS3Url } from "../../s3/s3-url.ts";
 
 /** A minute, if no server listens. */
 const ANSWER_TRIES_MAX = 1200;

@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "@patina/security/testing";
-import { attachTo, type Keys, type S3Server, untilSucceeds } from "./s3-server.js";
+import { attachTo, type Keys, type S3Server, untilSucceeds } from "./s3-server.ts";
 
 const run = promisify(execFile);
 

@@ -9,9 +9,9 @@ import { parseSchema, quoteName } from "@patina/database";
 import { typedCellsText } from "@patina/queries";
 import { Follower } from "@patina/queries/testing";
 import { vi } from "vitest";
-import { type Outcome, PlainSqlite, type Rows } from "./plain-sqlite.js";
-import { type Refusal, REFUSALS, type Request } from "./request.js";
-import { errorText, type Subject } from "./subjects.js";
+import { type Outcome, PlainSqlite, type Rows } from "./plain-sqlite.ts";
+import { type Refusal, REFUSALS, type Request } from "./request.ts";
+import { errorText, type Subject } from "./subjects.ts";
 
 /** The table with owners, and the position of its owner column. */
 const OWNED = { table: "m", ownerAt: 4 };

@@ -3,7 +3,7 @@
  * name their columns, and can tell what SQLite would take a name such as `rowid` to mean.
  */
 import { must, type Rng, type SqlValue } from "@patina/base";
-import { ORDINARY_RULES, type Rules } from "./ordinary-rules.js";
+import { ORDINARY_RULES, type Rules } from "./ordinary-rules.ts";
 import {
   type Dialect,
   PARAMETER_STYLES,
@@ -12,9 +12,9 @@ import {
   REFUSALS,
   type Request,
   sentValue,
-} from "./request.js";
-import { groupsOf, type Source, TABLES, VIEWS } from "./schema.js";
-import { TRICKY_RULES } from "./tricky-rules.js";
+} from "./request.ts";
+import { groupsOf, type Source, TABLES, VIEWS } from "./schema.ts";
+import { TRICKY_RULES } from "./tricky-rules.ts";
 
 const RULES: Rules = { ...ORDINARY_RULES, ...TRICKY_RULES };
 const RECURSIVE_RULES = new Set(["int", "text", "real", "condition"]);

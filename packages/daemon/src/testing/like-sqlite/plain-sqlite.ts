@@ -3,7 +3,7 @@ import { messageOf, type SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database";
 import { addJsonContains } from "@patina/database/threads";
 import { Database } from "@patina/sqlite";
-import type { Request } from "./request.js";
+import type { Request } from "./request.ts";
 
 export type Rows = readonly (readonly SqlValue[])[];
 

@@ -1,12 +1,12 @@
 /** Feeds the comparison with generated requests. Each seed is one round, which starts from the same rows. */
 import { Rng } from "@patina/base";
 import { expect } from "vitest";
-import { Comparison } from "./comparison.js";
-import { generate, refusalsOf } from "./generator.js";
-import type { Request } from "./request.js";
-import { FIRST_ROWS, SCHEMA } from "./schema.js";
-import type { Subject } from "./subjects.js";
-import { TRICKY_QUERIES, TRICKY_WRITES } from "./tricky-rules.js";
+import { Comparison } from "./comparison.ts";
+import { generate, refusalsOf } from "./generator.ts";
+import type { Request } from "./request.ts";
+import { FIRST_ROWS, SCHEMA } from "./schema.ts";
+import type { Subject } from "./subjects.ts";
+import { TRICKY_QUERIES, TRICKY_WRITES } from "./tricky-rules.ts";
 
 /** A step has two ordinary transactions and a query, and one tricky statement of each kind. */
 const STEPS_PER_ROUND = 6;

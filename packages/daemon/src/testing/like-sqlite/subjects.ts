@@ -4,9 +4,9 @@ import { asAppError, must, type Statement, type Write, type WriteOutcome } from 
 import { ReplicatedDatabase, TrialRunner } from "@patina/database";
 import { defaultLiveQueriesConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
 import { systemNow } from "@patina/system";
-import type { WholeAgent } from "../whole-agent.js";
-import type { Setting } from "./generator.js";
-import type { Dialect, Request } from "./request.js";
+import type { WholeAgent } from "../whole-agent.ts";
+import type { Setting } from "./generator.ts";
+import type { Dialect, Request } from "./request.ts";
 
 /** A method that Patina refuses rejects with the error's message and hint. */
 export interface Subject extends Setting {

@@ -3,7 +3,7 @@
  * that the manual says is refused, and `{may KIND}` one whose refusal depends on the rows or on the listener. Everything
  * else has to work as in SQLite. Two semicolons separate the statements of a transaction.
  */
-import { anyOf, type Rules } from "./ordinary-rules.js";
+import { anyOf, type Rules } from "./ordinary-rules.ts";
 
 export const TRICKY_RULES: Rules = {
   rowid: ["{rowIdName}{must row id}"],

@@ -5,8 +5,8 @@
  */
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import type { CorrosionAgent } from "../ports.js";
-import { answerTo, failure } from "./commands.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { answerTo, failure } from "./commands.ts";
 
 const LENGTH_BYTES = 4;
 

@@ -4,8 +4,8 @@
  * Fields that have no equivalent in Patina, such as `cluster_id` and `member_id`, are 0, null or empty.
  */
 import { isUpFor } from "@patina/base";
-import { asUuid, shortId } from "../ids.js";
-import type { CorrosionAgent, Peer } from "../ports.js";
+import { asUuid, shortId } from "../ids.ts";
+import type { CorrosionAgent, Peer } from "../ports.ts";
 
 type Command = (agent: CorrosionAgent, argument: unknown) => unknown[] | Promise<unknown[]>;
 

@@ -4,8 +4,8 @@
  * `Error`. Commands that Patina does not support get an error that names the alternative.
  */
 import { asAppError } from "@patina/base";
-import type { CorrosionAgent } from "../ports.js";
-import { COMMANDS } from "./command-handlers.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { COMMANDS } from "./command-handlers.ts";
 
 /** The first words of all of Corrosion's commands. */
 const GROUPS = ["Ping", "Sync", "Cluster", "Actor", "Subs", "Log", "Plumtree", "Reload", "ReloadDicts"];

@@ -7,8 +7,8 @@ import { isUtf8 } from "node:buffer";
 import { assertFewStatements, defaultApiLimits, LongNumber, namedParameters, parseKeepingReals } from "@patina/api";
 import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
 import { parse } from "lossless-json";
-import { HttpError } from "./exchange.js";
-import { fullErrorText } from "./wording.js";
+import { HttpError } from "./exchange.ts";
+import { fullErrorText } from "./wording.ts";
 
 /**
  * Invalid JSON is parsed a second time to describe the error as Corrosion would. That parser needs thirty times the

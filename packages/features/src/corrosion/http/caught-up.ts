@@ -4,9 +4,9 @@
  * Patina's own API does the same in a Hono middleware, but this listener does not use Hono.
  */
 import { AppError } from "@patina/base";
-import type { CorrosionAgent } from "../ports.js";
-import { Exchange, JSON_TYPE, type Request, type Response } from "./exchange.js";
-import { genericHttpError } from "./wording.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { Exchange, JSON_TYPE, type Request, type Response } from "./exchange.ts";
+import { genericHttpError } from "./wording.ts";
 
 const HEADER = "patina-caught-up";
 

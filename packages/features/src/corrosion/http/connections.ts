@@ -6,10 +6,10 @@
 import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
-import type { CorrosionAgent } from "../ports.js";
-import { withCaughtUpCheck } from "./caught-up.js";
-import { requestListener } from "./routes.js";
-import type { TableUpdates } from "./table-updates.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { withCaughtUpCheck } from "./caught-up.ts";
+import { requestListener } from "./routes.ts";
+import type { TableUpdates } from "./table-updates.ts";
 
 /** HTTP/2's connection preface starts with these bytes, and no HTTP/1.1 method does. */
 const PREFACE = "PRI";

@@ -9,7 +9,7 @@ import type { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
 import type { AdmittedRequest } from "@patina/api";
 import { must } from "@patina/base";
-import type { Caller, CorrosionLimits } from "../ports.js";
+import type { Caller, CorrosionLimits } from "../ports.ts";
 
 export interface Request extends Readable {
   readonly method?: string | undefined;

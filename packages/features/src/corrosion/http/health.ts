@@ -5,8 +5,8 @@
  */
 import { isUpFor } from "@patina/base";
 import { realText } from "@patina/queries";
-import type { CorrosionAgent } from "../ports.js";
-import type { Exchange } from "./exchange.js";
+import type { CorrosionAgent } from "../ports.ts";
+import type { Exchange } from "./exchange.ts";
 
 const DECIMAL_NUMBER = /^-?\d*\.?\d+(e-?\d+)?$/;
 /** A threshold that even an empty queue exceeds. */

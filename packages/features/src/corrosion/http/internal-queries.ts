@@ -5,9 +5,9 @@
  */
 import type { Requester } from "@patina/api";
 import type { Statement } from "@patina/base";
-import type { CorrosionAgent } from "../ports.js";
-import { REQUOTE } from "../sql/double-quotes.js";
-import type { Exchange } from "./exchange.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { REQUOTE } from "../sql/double-quotes.ts";
+import type { Exchange } from "./exchange.ts";
 
 /**
  * Rewrites double-quoted strings with single quotes, which Patina's SQLite requires. This compiles each statement

@@ -5,14 +5,14 @@
  */
 import { unescape } from "node:querystring";
 import { asAppError, ERRORS } from "@patina/base";
-import type { CorrosionAgent } from "../ports.js";
-import { parseJson } from "./bodies.js";
-import { Exchange, JSON_TYPE, jsonHttpError, HttpError, type Request, type Response } from "./exchange.js";
-import { health } from "./health.js";
-import { query, tableStats, transact } from "./sql-routes.js";
-import { resubscribe, subscribe } from "./subscription-routes.js";
-import type { TableUpdates } from "./table-updates.js";
-import { fullErrorText, genericHttpError } from "./wording.js";
+import type { CorrosionAgent } from "../ports.ts";
+import { parseJson } from "./bodies.ts";
+import { Exchange, JSON_TYPE, jsonHttpError, HttpError, type Request, type Response } from "./exchange.ts";
+import { health } from "./health.ts";
+import { query, tableStats, transact } from "./sql-routes.ts";
+import { resubscribe, subscribe } from "./subscription-routes.ts";
+import type { TableUpdates } from "./table-updates.ts";
+import { fullErrorText, genericHttpError } from "./wording.ts";
 
 interface Route {
   readonly method: string;

@@ -8,13 +8,13 @@
 import { asAppError } from "@patina/base";
 import { realText } from "@patina/queries";
 import { quoteName } from "@patina/database/threads";
-import { shortId } from "../ids.js";
-import type { CorrosionAgent } from "../ports.js";
-import { isDoubleQuotedStringError } from "../sql/double-quotes.js";
-import { statementOf, statementsOf, tablesOf } from "./bodies.js";
-import type { Exchange } from "./exchange.js";
-import { queryFirstColumn, requesterOf, requoteStrings } from "./internal-queries.js";
-import { fullErrorText, queryHttpError, transactionProblem } from "./wording.js";
+import { shortId } from "../ids.ts";
+import type { CorrosionAgent } from "../ports.ts";
+import { isDoubleQuotedStringError } from "../sql/double-quotes.ts";
+import { statementOf, statementsOf, tablesOf } from "./bodies.ts";
+import type { Exchange } from "./exchange.ts";
+import { queryFirstColumn, requesterOf, requoteStrings } from "./internal-queries.ts";
+import { fullErrorText, queryHttpError, transactionProblem } from "./wording.ts";
 
 export async function transact(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const elapsedSeconds = stopwatch(agent);

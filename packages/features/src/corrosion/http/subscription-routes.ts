@@ -8,12 +8,12 @@
  */
 import { asAppError, type Statement } from "@patina/base";
 import { assertShortSql, eachToken } from "@patina/database/threads";
-import { asUuid } from "../ids.js";
-import type { CorrosionAgent } from "../ports.js";
-import { statementOf } from "./bodies.js";
-import { type Exchange, JSON_TYPE, jsonHttpError, HttpError } from "./exchange.js";
-import { requoteStrings } from "./internal-queries.js";
-import { fullErrorText, queryHttpError } from "./wording.js";
+import { asUuid } from "../ids.ts";
+import type { CorrosionAgent } from "../ports.ts";
+import { statementOf } from "./bodies.ts";
+import { type Exchange, JSON_TYPE, jsonHttpError, HttpError } from "./exchange.ts";
+import { requoteStrings } from "./internal-queries.ts";
+import { fullErrorText, queryHttpError } from "./wording.ts";
 
 export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const given = statementOf(body);

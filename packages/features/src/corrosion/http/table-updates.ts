@@ -5,9 +5,9 @@
  */
 import type { ChangedRow } from "@patina/base";
 import { typedCellsText } from "@patina/queries";
-import { asUuid, shortId } from "../ids.js";
-import type { CorrosionAgent } from "../ports.js";
-import { type Exchange, jsonHttpError, overloaded, type Response } from "./exchange.js";
+import { asUuid, shortId } from "../ids.ts";
+import type { CorrosionAgent } from "../ports.ts";
+import { type Exchange, jsonHttpError, overloaded, type Response } from "./exchange.ts";
 
 export class TableUpdates {
   readonly #agent: CorrosionAgent;

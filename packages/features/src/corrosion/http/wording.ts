@@ -4,7 +4,7 @@
  */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
 import { hintOnDifference, numberParameters, tokenize } from "@patina/database/threads";
-import { jsonHttpError, type HttpError } from "./exchange.js";
+import { jsonHttpError, type HttpError } from "./exchange.ts";
 
 const MULTIPLE_STATEMENTS = "Multiple statements provided";
 /** Counting parameters blocks the main thread, so for SQL longer than this the error keeps Patina's message. */

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
-import { shortId } from "../ids.js";
-import { corrosionDialect } from "./dialect.js";
+import { shortId } from "../ids.ts";
+import { corrosionDialect } from "./dialect.ts";
 
 test("missing versions are a gap of their actor until they arrive", () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-dialect-"));

@@ -14,8 +14,8 @@ import {
   isWord,
   tokenize,
 } from "@patina/database/threads";
-import { shortId } from "../ids.js";
-import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
+import { shortId } from "../ids.ts";
+import { REQUOTE, withSingleQuotes } from "./double-quotes.ts";
 
 /**
  * Views that imitate Corrosion's replication tables. Uncloud, a client of Corrosion, compares them between hosts to

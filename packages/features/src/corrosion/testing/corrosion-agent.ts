@@ -1,7 +1,7 @@
 /** An agent in the test's process, with Corrosion's listeners. */
 import { join } from "node:path";
 import { type Wanted, WholeAgent } from "@patina/daemon/testing";
-import type * as Built from "../feature.js";
+import type * as Built from "../feature.ts";
 
 /** The built file, since it starts processes from built files. */
 const built = new URL("../../../dist/corrosion/feature.js", import.meta.url);

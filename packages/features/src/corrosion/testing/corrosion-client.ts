@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type { WholeAgent } from "@patina/daemon/testing";
 import { Follower } from "@patina/queries/testing";
-import { urlOf } from "./corrosion-agent.js";
+import { urlOf } from "./corrosion-agent.ts";
 
 export interface Asked {
   readonly method?: string;

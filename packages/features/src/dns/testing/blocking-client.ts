@@ -1,7 +1,7 @@
 /** Sends queries while the test's own thread is blocked, as an agent's main thread is when it waits for the disk. */
 import { spawnSync } from "node:child_process";
 import * as dns from "dns-packet";
-import { type Answered, dataOf, questionFor } from "./tiers.js";
+import { type Answered, dataOf, questionFor } from "./tiers.ts";
 
 const CLIENT = `
   const [port, ...queries] = process.argv.slice(1);

@@ -33,8 +33,8 @@ import {
 } from "@patina/view";
 import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
-import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.js";
-import { type MainThreadChannelOptions, serveNames, startDnsThread } from "../dns-thread.js";
+import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.ts";
+import { type MainThreadChannelOptions, serveNames, startDnsThread } from "../dns-thread.ts";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);

@@ -4,7 +4,7 @@
  */
 import { type Finding, nextStepOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
-import { appPath, manualPath } from "./navigation.js";
+import { appPath, manualPath } from "./navigation.ts";
 
 /** An agent's message begins in lower case. Only these first words are capitalized, because others may be names. */
 const ORDINARY_FIRST_WORD = /^(th(e|is|ese)|an?|its|no|every|machines|traffic) /;

@@ -4,11 +4,11 @@
  */
 import { causeText, explainCommand, isMostlyFailing, workerOf } from "@patina/health";
 import type { JSX } from "preact";
-import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
-import { count } from "../format.js";
-import type { Machine, PlacementAnswer } from "./app-machines.js";
-import { Headline } from "./parts.js";
-import { APP_TONES, type Tone } from "./tones.js";
+import type { AppHealthPage, FleetOverview } from "../../overview-documents.ts";
+import { count } from "../format.ts";
+import type { Machine, PlacementAnswer } from "./app-machines.ts";
+import { Headline } from "./parts.tsx";
+import { APP_TONES, type Tone } from "./tones.ts";
 
 /** More regions than this are counted instead of named. */
 const REGIONS_NAMED_MAX = 4;

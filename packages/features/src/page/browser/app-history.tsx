@@ -11,11 +11,11 @@ import {
 } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { clock, count } from "../format.js";
-import { usePolled } from "./data.js";
-import { MachineName } from "./machine-name.js";
-import { Badge, Bars, Panel, Table } from "./parts.js";
-import { toneOfStatus } from "./tones.js";
+import { clock, count } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { MachineName } from "./machine-name.tsx";
+import { Badge, Bars, Panel, Table } from "./parts.tsx";
+import { toneOfStatus } from "./tones.ts";
 
 const SPANS = [
   ["10 min", 600],

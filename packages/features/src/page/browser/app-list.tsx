@@ -5,12 +5,12 @@
 import { causeText, healthyText, whereEmptied } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
-import { number } from "../format.js";
-import { usePolled } from "./data.js";
-import { appPath, go, useAddress } from "./navigation.js";
-import { Badge, Panel } from "./parts.js";
-import { APP_TONES } from "./tones.js";
+import type { AppHealthPage, FleetOverview } from "../../overview-documents.ts";
+import { number } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { appPath, go, useAddress } from "./navigation.ts";
+import { Badge, Panel } from "./parts.tsx";
+import { APP_TONES } from "./tones.ts";
 
 const APPS_PER_PAGE = 24;
 const REGIONS_SHOWN = 3;

@@ -1,12 +1,12 @@
 /** The table that begins the dashboard's app view. It shows each machine's state, tags, share and cause. */
 import { WEIGHTS } from "@patina/endpoints";
 import type { JSX } from "preact";
-import { percent } from "../format.js";
-import type { Machine } from "./app-machines.js";
-import type { Shares } from "./app-shares.js";
-import { MachineName } from "./machine-name.js";
-import { workerPath } from "./navigation.js";
-import { Badge, Panel, Table } from "./parts.js";
+import { percent } from "../format.ts";
+import type { Machine } from "./app-machines.ts";
+import type { Shares } from "./app-shares.tsx";
+import { MachineName } from "./machine-name.tsx";
+import { workerPath } from "./navigation.ts";
+import { Badge, Panel, Table } from "./parts.tsx";
 
 /** The shares of a complete list add up to 1, apart from this rounding error. */
 const ROUNDING_MAX = 1e-9;

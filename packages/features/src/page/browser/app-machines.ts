@@ -17,7 +17,7 @@ import {
   tagsOf,
   weightOf,
 } from "@patina/endpoints";
-import { type Tone, toneOfStatus } from "./tones.js";
+import { type Tone, toneOfStatus } from "./tones.ts";
 
 export type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 export type PlacementAnswer = Pick<Placement, "endpoints"> & {

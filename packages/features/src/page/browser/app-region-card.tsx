@@ -4,12 +4,12 @@
  */
 import type { AppPlace } from "@patina/health";
 import type { JSX } from "preact";
-import type { FleetOverview } from "../../overview-documents.js";
-import { ago, count, number } from "../format.js";
-import { type Machine, machinesIn, type Region } from "./app-machines.js";
-import { regionPath } from "./navigation.js";
-import { Badge, type Fact, Facts, Share, Tiles } from "./parts.js";
-import { serverOf, type Tone } from "./tones.js";
+import type { FleetOverview } from "../../overview-documents.ts";
+import { ago, count, number } from "../format.ts";
+import { type Machine, machinesIn, type Region } from "./app-machines.ts";
+import { regionPath } from "./navigation.ts";
+import { Badge, type Fact, Facts, Share, Tiles } from "./parts.tsx";
+import { serverOf, type Tone } from "./tones.ts";
 
 /** Where a region's data came from. Only the source `region` is live; the others are fallbacks. */
 const SOURCES = { region: "the region", kept: "this router's cache", index: "the index only" };

@@ -4,9 +4,9 @@
  */
 import type { Answer, API } from "@patina/contract";
 import type { JSX } from "preact";
-import { percent } from "../format.js";
-import { type Polled, usePolled } from "./data.js";
-import { Panel, Table } from "./parts.js";
+import { percent } from "../format.ts";
+import { type Polled, usePolled } from "./data.ts";
+import { Panel, Table } from "./parts.tsx";
 
 export type Shares = Answer<typeof API.getShares>;
 

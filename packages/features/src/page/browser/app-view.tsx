@@ -5,16 +5,16 @@
  */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
-import { AppHeadline } from "./app-headline.js";
-import { AppHistory } from "./app-history.js";
-import { MachineTable } from "./app-machine-table.js";
-import { machinesIn, type PlacementAnswer } from "./app-machines.js";
-import { RegionCard } from "./app-region-card.js";
-import { AppShares, useShares } from "./app-shares.js";
-import { type Polled, usePolled } from "./data.js";
-import { Waiting } from "./parts.js";
-import { TONE_ORDER } from "./tones.js";
+import type { AppHealthPage, FleetOverview } from "../../overview-documents.ts";
+import { AppHeadline } from "./app-headline.tsx";
+import { AppHistory } from "./app-history.tsx";
+import { MachineTable } from "./app-machine-table.tsx";
+import { machinesIn, type PlacementAnswer } from "./app-machines.ts";
+import { RegionCard } from "./app-region-card.tsx";
+import { AppShares, useShares } from "./app-shares.tsx";
+import { type Polled, usePolled } from "./data.ts";
+import { Waiting } from "./parts.tsx";
+import { TONE_ORDER } from "./tones.ts";
 
 /** A router gives a local app's endpoints only to a request that names their regions, so that takes a second request. */
 function usePlacement(app: string, fleet: FleetOverview): Polled<PlacementAnswer> {

@@ -4,8 +4,8 @@
  * passed a test restore (`isProved`) get a tick.
  */
 import type { JSX } from "preact";
-import type { RestorePoint } from "../../overview-documents.js";
-import { clock } from "../format.js";
+import type { RestorePoint } from "../../overview-documents.ts";
+import { clock } from "../format.ts";
 
 const AXIS_LABELS = [
   ["10 s", 1e4],

@@ -6,13 +6,13 @@
 import { backlogText, isOfBackup } from "@patina/health";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { RegionOverview, RestorePoint, RestorePoints } from "../../overview-documents.js";
-import { ago, clock, count } from "../format.js";
-import { Timeline } from "./checkpoint-timeline.js";
-import { useAgeMs, usePolled } from "./data.js";
-import { Headline, Panel, Table, Waiting } from "./parts.js";
-import { Preview } from "./restore-preview.js";
-import { regionFindings, type Tone, TONES } from "./tones.js";
+import type { RegionOverview, RestorePoint, RestorePoints } from "../../overview-documents.ts";
+import { ago, clock, count } from "../format.ts";
+import { Timeline } from "./checkpoint-timeline.tsx";
+import { useAgeMs, usePolled } from "./data.ts";
+import { Headline, Panel, Table, Waiting } from "./parts.tsx";
+import { Preview } from "./restore-preview.tsx";
+import { regionFindings, type Tone, TONES } from "./tones.ts";
 
 export function CheckpointsView({
   region,

@@ -3,9 +3,9 @@
  * outcome. The fleet view uses it for the global tier, and the region view for one region.
  */
 import type { JSX } from "preact";
-import type { ClusterReport } from "../../overview-documents.js";
-import { clock } from "../format.js";
-import { Badge, Panel, Table } from "./parts.js";
+import type { ClusterReport } from "../../overview-documents.ts";
+import { clock } from "../format.ts";
+import { Badge, Panel, Table } from "./parts.tsx";
 
 export const OUTCOME_TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;
 

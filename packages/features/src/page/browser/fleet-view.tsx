@@ -5,15 +5,15 @@
  */
 import { factsOfFleet, findingsForPeople, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
-import type { FleetOverview, RegionOverview } from "../../overview-documents.js";
-import { count, number } from "../format.js";
-import { AppList } from "./app-list.js";
-import { Events } from "./events.js";
-import { type Fact, Facts, Headline, Share } from "./parts.js";
-import { RegionList } from "./region-list.js";
-import { serverOf, regionStatusOf, TONE_ORDER, workerCount } from "./tones.js";
-import { Verdict } from "./verdict.js";
-import { WorldMap } from "./world-map.js";
+import type { FleetOverview, RegionOverview } from "../../overview-documents.ts";
+import { count, number } from "../format.ts";
+import { AppList } from "./app-list.tsx";
+import { Events } from "./events.tsx";
+import { type Fact, Facts, Headline, Share } from "./parts.tsx";
+import { RegionList } from "./region-list.tsx";
+import { serverOf, regionStatusOf, TONE_ORDER, workerCount } from "./tones.ts";
+import { Verdict } from "./verdict.tsx";
+import { WorldMap } from "./world-map.tsx";
 
 /** `isOld` is true if the agent has stopped responding, so that `fleet` is out of date. */
 export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boolean }): JSX.Element {

@@ -4,19 +4,19 @@
  * the URL selects.
  */
 import { type JSX, render } from "preact";
-import type { FleetOverview } from "../../overview-documents.js";
-import { duration } from "../format.js";
-import { AppList } from "./app-list.js";
-import { AppView } from "./app-view.js";
-import { useAgeMs, usePolled } from "./data.js";
-import { FleetView } from "./fleet-view.js";
-import { FLEET, focusRow, handleShortcutKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.js";
-import { Badge, Facts, Headline, Waiting } from "./parts.js";
-import { RegionView } from "./region-view.js";
-import { CheckpointsView } from "./checkpoints-view.js";
-import { TimelineView } from "./timeline-view.js";
-import { serverOf } from "./tones.js";
-import { FoundWorkerList, WorkerView } from "./worker-view.js";
+import type { FleetOverview } from "../../overview-documents.ts";
+import { duration } from "../format.ts";
+import { AppList } from "./app-list.tsx";
+import { AppView } from "./app-view.tsx";
+import { useAgeMs, usePolled } from "./data.ts";
+import { FleetView } from "./fleet-view.tsx";
+import { FLEET, focusRow, handleShortcutKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.ts";
+import { Badge, Facts, Headline, Waiting } from "./parts.tsx";
+import { RegionView } from "./region-view.tsx";
+import { CheckpointsView } from "./checkpoints-view.tsx";
+import { TimelineView } from "./timeline-view.tsx";
+import { serverOf } from "./tones.ts";
+import { FoundWorkerList, WorkerView } from "./worker-view.tsx";
 
 const OLD_AFTER_MS = 5000;
 const SHORTCUTS = [

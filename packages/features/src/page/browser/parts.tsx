@@ -5,9 +5,9 @@
  */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { number } from "../format.js";
-import type { Polled } from "./data.js";
-import type { Tone } from "./tones.js";
+import { number } from "../format.ts";
+import type { Polled } from "./data.ts";
+import type { Tone } from "./tones.ts";
 
 type Children = { readonly children?: ComponentChildren };
 export type Fact = readonly [name: string, value: ComponentChildren];

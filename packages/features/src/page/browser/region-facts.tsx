@@ -5,10 +5,10 @@
  */
 import { backlogText } from "@patina/health";
 import type { JSX } from "preact";
-import type { RegionOverview } from "../../overview-documents.js";
-import { ago, number } from "../format.js";
-import { type Fact, Share } from "./parts.js";
-import { workerCount } from "./tones.js";
+import type { RegionOverview } from "../../overview-documents.ts";
+import { ago, number } from "../format.ts";
+import { type Fact, Share } from "./parts.tsx";
+import { workerCount } from "./tones.ts";
 
 export function regionFacts(region: RegionOverview): Fact[] {
   const { apps, heardAgeMs, report, failure, standalone } = region;

@@ -3,11 +3,11 @@
  * gets a card per region, and a large fleet gets a table.
  */
 import type { JSX } from "preact";
-import type { RegionOverview } from "../../overview-documents.js";
-import { regionPath } from "./navigation.js";
-import { Badge, Facts, Panel, Table } from "./parts.js";
-import { regionFacts } from "./region-facts.js";
-import { regionStatusOf } from "./tones.js";
+import type { RegionOverview } from "../../overview-documents.ts";
+import { regionPath } from "./navigation.ts";
+import { Badge, Facts, Panel, Table } from "./parts.tsx";
+import { regionFacts } from "./region-facts.tsx";
+import { regionStatusOf } from "./tones.ts";
 
 /** With more regions than this, a table replaces the cards. */
 const CARDS_MAX = 9;

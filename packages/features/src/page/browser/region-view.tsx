@@ -3,16 +3,16 @@
  * the region's findings and key figures, a searchable grid of workers, a chart of changed rows, and recent events.
  */
 import type { JSX } from "preact";
-import type { RegionOverview } from "../../overview-documents.js";
-import { ago, number } from "../format.js";
-import { usePolled } from "./data.js";
-import { Events } from "./events.js";
-import { regionPath } from "./navigation.js";
-import { Bars, Facts, Headline, Panel, Waiting } from "./parts.js";
-import { regionFacts } from "./region-facts.js";
-import { Workers } from "./region-workers.js";
-import { regionFindings } from "./tones.js";
-import { Verdict } from "./verdict.js";
+import type { RegionOverview } from "../../overview-documents.ts";
+import { ago, number } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { Events } from "./events.tsx";
+import { regionPath } from "./navigation.ts";
+import { Bars, Facts, Headline, Panel, Waiting } from "./parts.tsx";
+import { regionFacts } from "./region-facts.tsx";
+import { Workers } from "./region-workers.tsx";
+import { regionFindings } from "./tones.ts";
+import { Verdict } from "./verdict.tsx";
 
 const CHART_SECONDS = 120;
 

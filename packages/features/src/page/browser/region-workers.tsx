@@ -5,11 +5,11 @@
 import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import type { ClusterReport } from "../../overview-documents.js";
-import { count, number } from "../format.js";
-import { workerPath } from "./navigation.js";
-import { Badge, Table, Tiles } from "./parts.js";
-import { WORKER_STATES } from "./tones.js";
+import type { ClusterReport } from "../../overview-documents.ts";
+import { count, number } from "../format.ts";
+import { workerPath } from "./navigation.ts";
+import { Badge, Table, Tiles } from "./parts.tsx";
+import { WORKER_STATES } from "./tones.ts";
 
 const WORST_FIRST = Object.keys(WORKER_STATES);
 

@@ -5,10 +5,10 @@
  */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { RestorePoint, RestorePoints, RestorePreview } from "../../overview-documents.js";
-import { clock, count, duration, size } from "../format.js";
-import { usePolled } from "./data.js";
-import { Facts, Panel } from "./parts.js";
+import type { RestorePoint, RestorePoints, RestorePreview } from "../../overview-documents.ts";
+import { clock, count, duration, size } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { Facts, Panel } from "./parts.tsx";
 
 export function Preview(props: {
   region: string;

@@ -4,11 +4,11 @@
  */
 import type { TimelineEntry } from "@patina/endpoints";
 import type { JSX } from "preact";
-import { clock } from "../format.js";
-import { OUTCOME_TONES } from "./events.js";
-import { appPath, regionPath } from "./navigation.js";
-import { Badge } from "./parts.js";
-import type { Tone } from "./tones.js";
+import { clock } from "../format.ts";
+import { OUTCOME_TONES } from "./events.tsx";
+import { appPath, regionPath } from "./navigation.ts";
+import { Badge } from "./parts.tsx";
+import type { Tone } from "./tones.ts";
 
 export function entryCells(entry: TimelineEntry): (JSX.Element | string)[] {
   const { at, cluster, action, subject, names } = entry;

@@ -5,11 +5,11 @@
 import type { Timeline, TimelineEntry } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { count, number } from "../format.js";
-import { usePolled } from "./data.js";
-import { go, TIMELINE } from "./navigation.js";
-import { Headline, Panel, Table, Waiting } from "./parts.js";
-import { entryCells } from "./timeline-entry.js";
+import { count, number } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { go, TIMELINE } from "./navigation.ts";
+import { Headline, Panel, Table, Waiting } from "./parts.tsx";
+import { entryCells } from "./timeline-entry.tsx";
 
 const SPANS = { "10m": "10 minutes", "1h": "hour", "24h": "day", "7d": "week" } as const;
 const FILTERS = {

@@ -4,7 +4,7 @@
  */
 import type { Status } from "@patina/endpoints";
 import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
-import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../../overview-documents.js";
+import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../../overview-documents.ts";
 
 export type Tone = "good" | "warn" | "bad" | "idle";
 export const TONE_ORDER: readonly Tone[] = ["bad", "warn", "good", "idle"];

@@ -7,10 +7,10 @@
  */
 import { APPS, type Finding, GLOBAL, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
-import { Advice } from "./advice.js";
-import { FLEET, regionPath, workerPath } from "./navigation.js";
-import { Badge, Headline, Panel, Table } from "./parts.js";
-import { TONES } from "./tones.js";
+import { Advice } from "./advice.tsx";
+import { FLEET, regionPath, workerPath } from "./navigation.ts";
+import { Badge, Headline, Panel, Table } from "./parts.tsx";
+import { TONES } from "./tones.ts";
 
 const SHOWN_FIRST = 4;
 const APP_FILTERS: Readonly<Record<string, string>> = { "down-apps": "down", "emptied-apps": "emptied" };

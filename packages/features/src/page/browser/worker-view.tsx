@@ -5,14 +5,14 @@
  */
 import { abbreviatedList, causeText, factsOfRegion, judgeFleet, REGION_WIDE, workerOf } from "@patina/health";
 import type { JSX } from "preact";
-import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
-import { count, duration, number } from "../format.js";
-import { usePolled } from "./data.js";
-import { MachineName } from "./machine-name.js";
-import { appPath, workerPath } from "./navigation.js";
-import { Badge, Facts, Headline, Panel, Share, Table, Waiting } from "./parts.js";
-import { type Tone, TONE_ORDER, toneOfStatus, WORKER_STATES } from "./tones.js";
-import { Verdict } from "./verdict.js";
+import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.ts";
+import { count, duration, number } from "../format.ts";
+import { usePolled } from "./data.ts";
+import { MachineName } from "./machine-name.tsx";
+import { appPath, workerPath } from "./navigation.ts";
+import { Badge, Facts, Headline, Panel, Share, Table, Waiting } from "./parts.tsx";
+import { type Tone, TONE_ORDER, toneOfStatus, WORKER_STATES } from "./tones.ts";
+import { Verdict } from "./verdict.tsx";
 
 const EVERY_MS = 2000;
 const APPS_NAMED_MAX = 5;

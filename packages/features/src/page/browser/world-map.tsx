@@ -4,9 +4,9 @@
  * regions has the same information.
  */
 import type { JSX } from "preact";
-import type { RegionOverview } from "../../overview-documents.js";
-import { regionPath } from "./navigation.js";
-import { regionStatusOf, TONE_ORDER } from "./tones.js";
+import type { RegionOverview } from "../../overview-documents.ts";
+import { regionPath } from "./navigation.ts";
+import { regionStatusOf, TONE_ORDER } from "./tones.ts";
 
 /** The latitudes at which land.svg is cut off. */
 const NORTH = 76;

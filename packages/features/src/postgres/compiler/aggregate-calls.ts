@@ -6,13 +6,13 @@
  * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type.
  */
 import { quoteName } from "@patina/database/threads";
-import type { Call } from "../syntax/tree.js";
-import { compile, type Scope } from "./scope.js";
-import type { CompiledCall } from "./signature-calls.js";
-import { orderSql, windowSql } from "./sort-keys.js";
-import { coerce, condition, type TypedSql } from "./typed.js";
-import { callsRandom, rejectIfRandom } from "./volatile.js";
-import { accurateOverClause } from "./window-frames.js";
+import type { Call } from "../syntax/tree.ts";
+import { compile, type Scope } from "./scope.ts";
+import type { CompiledCall } from "./signature-calls.ts";
+import { orderSql, windowSql } from "./sort-keys.ts";
+import { coerce, condition, type TypedSql } from "./typed.ts";
+import { callsRandom, rejectIfRandom } from "./volatile.ts";
+import { accurateOverClause } from "./window-frames.ts";
 
 /**
  * Compiles an aggregate call. For `sum(x)`:

@@ -6,11 +6,11 @@
  * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. The type `unknown` belongs to a
  * literal or parameter that takes its type from its context, and `any` to a value whose type is known only at run time.
  */
-import { sqlStateError } from "../refusals.js";
-import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
-import { commonType } from "./common-type.js";
-import { asNumber } from "./mixed-types.js";
-import { coerce, scaleOf, SCALE_MAX, type TypedSql, typeOf } from "./typed.js";
+import { sqlStateError } from "../refusals.ts";
+import { isNumber, isTime, type SqlType } from "../values/sql-types.ts";
+import { commonType } from "./common-type.ts";
+import { asNumber } from "./mixed-types.ts";
+import { coerce, scaleOf, SCALE_MAX, type TypedSql, typeOf } from "./typed.ts";
 
 /** Tells `patina_decimal` that the result's scale, its number of decimal places, is unknown. */
 const UNKNOWN_SCALE = -1;

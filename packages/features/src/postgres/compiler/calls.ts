@@ -5,15 +5,15 @@
  * 2. Translate the function, by a special rule (as for `coalesce`) or else by its signature in `signatures.ts`.
  * 3. For an aggregate or window function, add the DISTINCT, ORDER BY, FILTER and OVER clauses.
  */
-import { sqlStateError } from "../refusals.js";
-import type { Call } from "../syntax/tree.js";
-import { compileAggregate } from "./aggregate-calls.js";
-import { adaptArgumentTypes } from "./mixed-types.js";
-import { compile, type Scope } from "./scope.js";
-import { compileBySignature } from "./signature-calls.js";
-import { compileSpecialCall } from "./special-calls.js";
-import type { TypedSql } from "./typed.js";
-import { forcePerRowInFilter } from "./volatile.js";
+import { sqlStateError } from "../refusals.ts";
+import type { Call } from "../syntax/tree.ts";
+import { compileAggregate } from "./aggregate-calls.ts";
+import { adaptArgumentTypes } from "./mixed-types.ts";
+import { compile, type Scope } from "./scope.ts";
+import { compileBySignature } from "./signature-calls.ts";
+import { compileSpecialCall } from "./special-calls.ts";
+import type { TypedSql } from "./typed.ts";
+import { forcePerRowInFilter } from "./volatile.ts";
 
 export function compileCall(call: Call, scope: Scope): TypedSql {
   const compiledArgs = call.args.map((arg) => compile(arg, scope));

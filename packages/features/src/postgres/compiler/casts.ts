@@ -6,10 +6,10 @@
  * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type, and its number of decimal places
  * (`scale`) if that is known. `coerce` applies the conversions that need no explicit cast.
  */
-import { unsupported } from "../refusals.js";
-import type { TypeName } from "../syntax/tree.js";
-import { isNumber, isTime, arrayItemTypeOf, type SqlType, typeNamed } from "../values/sql-types.js";
-import { coerce, scaleOf, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
+import { unsupported } from "../refusals.ts";
+import type { TypeName } from "../syntax/tree.ts";
+import { isNumber, isTime, arrayItemTypeOf, type SqlType, typeNamed } from "../values/sql-types.ts";
+import { coerce, scaleOf, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.ts";
 
 /** Tells `patina_cast` that the number of decimal places is unknown. */
 const UNKNOWN_SCALE = -1;

@@ -3,7 +3,7 @@
  * `count`, and `1 + 1` is called `?column?`. The PostgreSQL listener needs this because clients read columns by name,
  * and SQLite would name them differently.
  */
-import type { Body, Expression } from "../syntax/tree.js";
+import type { Body, Expression } from "../syntax/tree.ts";
 
 export function columnNameOf(node: Expression): string {
   const name = ownName(node);

@@ -5,12 +5,12 @@
  * 2. An alias from the select list, as in `SELECT cpus * 2 AS n FROM machines WHERE n > 4`, which SQLite allows.
  * 3. A function that is called without parentheses, such as `current_date`.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
-import type { Expression } from "../syntax/tree.js";
-import { compileCall } from "./calls.js";
-import { compile, fieldIn, isSameName, type Scope } from "./scope.js";
-import type { TypedSql } from "./typed.js";
-import { rejectIfRandom } from "./volatile.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import type { Expression } from "../syntax/tree.ts";
+import { compileCall } from "./calls.ts";
+import { compile, fieldIn, isSameName, type Scope } from "./scope.ts";
+import type { TypedSql } from "./typed.ts";
+import { rejectIfRandom } from "./volatile.ts";
 
 const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|schema|catalog|date|time|timestamp))$/;
 

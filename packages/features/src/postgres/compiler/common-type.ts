@@ -5,9 +5,9 @@
  * - `unknown` is a quoted literal, NULL or parameter, which adopts the type of the other values.
  * - `any` means "do not convert, and let SQLite's rules apply".
  */
-import { sqlStateError } from "../refusals.js";
-import { isNumber, isTime, type Shape, type SqlType } from "../values/sql-types.js";
-import { coerce, scaleOf, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
+import { sqlStateError } from "../refusals.ts";
+import { isNumber, isTime, type Shape, type SqlType } from "../values/sql-types.ts";
+import { coerce, scaleOf, type TypedSql, typeOf, convertsImplicitly } from "./typed.ts";
 
 /** Text that PostgreSQL may read as a number or a time. */
 const MAY_BE_NUMBER_OR_TIME = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|yesterday|epoch)\s*$/i;

@@ -6,13 +6,13 @@
  * SQL can also compare rows, as in `(a, b) < (1, 2)`, so every operand is handled as a row, usually of one value. Each
  * value is a `TypedSql`: its SQLite SQL with its PostgreSQL type. A string literal or parameter starts as `unknown`.
  */
-import { unsupported } from "../refusals.js";
-import type { Expression, Query } from "../syntax/tree.js";
-import { arrayItemTypeOf, type SqlType } from "../values/sql-types.js";
-import { commonType } from "./common-type.js";
-import { assertColumnCount, type Column, compile, type Scope } from "./scope.js";
-import { bool, coerce, condition, jsonAsText, withDefaultType, type TypedSql, typeOf } from "./typed.js";
-import { rejectIfRandom } from "./volatile.js";
+import { unsupported } from "../refusals.ts";
+import type { Expression, Query } from "../syntax/tree.ts";
+import { arrayItemTypeOf, type SqlType } from "../values/sql-types.ts";
+import { commonType } from "./common-type.ts";
+import { assertColumnCount, type Column, compile, type Scope } from "./scope.ts";
+import { bool, coerce, condition, jsonAsText, withDefaultType, type TypedSql, typeOf } from "./typed.ts";
+import { rejectIfRandom } from "./volatile.ts";
 
 /** The form of the bounds in Grafana's time filter. Such bounds are compared as timestamps even with a text column. */
 const ISO_TIMESTAMP = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;

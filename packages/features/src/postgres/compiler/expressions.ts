@@ -7,19 +7,19 @@
  * until its context gives it a type. `scope` holds the visible names. `compile` is `compileExpression` with a depth
  * limit.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
-import type { Case, Expression, Query } from "../syntax/tree.js";
-import { checkedNumeric } from "../values/numbers.js";
-import { isNumber, arrayItemTypeOf } from "../values/sql-types.js";
-import { fromText } from "../values/text-forms.js";
-import { compileCall } from "./calls.js";
-import { compileCast } from "./casts.js";
-import { compileColumn } from "./column-references.js";
-import { combineInCommonType } from "./common-type.js";
-import { compileInCommonType, compileBetween, compileInArray, compileInList, compileInQuery } from "./comparisons.js";
-import { compileBinary, compilePrefix } from "./operator-expressions.js";
-import { assertColumnCount, compile, type Scope, finalizeRelation } from "./scope.js";
-import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlLiteralOf, type TypedSql, typeOf } from "./typed.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import type { Case, Expression, Query } from "../syntax/tree.ts";
+import { checkedNumeric } from "../values/numbers.ts";
+import { isNumber, arrayItemTypeOf } from "../values/sql-types.ts";
+import { fromText } from "../values/text-forms.ts";
+import { compileCall } from "./calls.ts";
+import { compileCast } from "./casts.ts";
+import { compileColumn } from "./column-references.ts";
+import { combineInCommonType } from "./common-type.ts";
+import { compileInCommonType, compileBetween, compileInArray, compileInList, compileInQuery } from "./comparisons.ts";
+import { compileBinary, compilePrefix } from "./operator-expressions.ts";
+import { assertColumnCount, compile, type Scope, finalizeRelation } from "./scope.ts";
+import { bool, coerce, condition, SCALE_MAX, withDefaultType, sqlLiteralOf, type TypedSql, typeOf } from "./typed.ts";
 
 export function compileExpression(node: Expression, scope: Scope): TypedSql {
   switch (node.kind) {

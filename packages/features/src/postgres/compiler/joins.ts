@@ -5,11 +5,11 @@
  * USING and NATURAL are rewritten as ON. For example, `a JOIN b USING (id)` becomes `a JOIN b ON a.id = b.id`, and gets
  * a new field `id`. The original two fields are marked `isMerged`, so that they are found only as `a.id` and `b.id`.
  */
-import { sqlStateError } from "../refusals.js";
-import type { Join } from "../syntax/tree.js";
-import { commonType, combineInCommonType } from "./common-type.js";
-import { compile, type Field, fieldIn, type Scope } from "./scope.js";
-import { coerce, condition, type TypedSql } from "./typed.js";
+import { sqlStateError } from "../refusals.ts";
+import type { Join } from "../syntax/tree.ts";
+import { commonType, combineInCommonType } from "./common-type.ts";
+import { compile, type Field, fieldIn, type Scope } from "./scope.ts";
+import { coerce, condition, type TypedSql } from "./typed.ts";
 
 export interface From {
   readonly sql: string;

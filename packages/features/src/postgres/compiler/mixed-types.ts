@@ -6,8 +6,8 @@
  * A `TypedSql` is a fragment of SQL with its type. The usual fix is the type `any` (known only at run time),
  * which passes the compiler's type checks. `loose: "number"` marks a number that was computed from text.
  */
-import { isNumber, isTime } from "../values/sql-types.js";
-import { coerce, type TypedSql, typeOf } from "./typed.js";
+import { isNumber, isTime } from "../values/sql-types.ts";
+import { coerce, type TypedSql, typeOf } from "./typed.ts";
 
 const TEXT_FUNCTIONS =
   /^(operator i?like|substr|substring|length|octet_length|replace|lower|upper|[blr]trim|instr|unicode|string_agg)$/;

@@ -3,15 +3,15 @@
  * a `TypedSql`: the SQL together with its PostgreSQL type. This file handles prefix operators, comparisons, AND, OR and
  * the addition of months. `compileOperator` handles the remaining binary operators.
  */
-import type { Expression } from "../syntax/tree.js";
-import { isNumber, type SqlType } from "../values/sql-types.js";
-import { intervalOf } from "../values/times.js";
-import { shiftedBy } from "./arithmetic-operators.js";
-import { compileInCommonType, compileIs } from "./comparisons.js";
-import { asNumber } from "./mixed-types.js";
-import { compileOperator } from "./operators.js";
-import { compile, type Scope } from "./scope.js";
-import { bool, coerce, condition, type TypedSql, typeOf, withDefaultType } from "./typed.js";
+import type { Expression } from "../syntax/tree.ts";
+import { isNumber, type SqlType } from "../values/sql-types.ts";
+import { intervalOf } from "../values/times.ts";
+import { shiftedBy } from "./arithmetic-operators.ts";
+import { compileInCommonType, compileIs } from "./comparisons.ts";
+import { asNumber } from "./mixed-types.ts";
+import { compileOperator } from "./operators.ts";
+import { compile, type Scope } from "./scope.ts";
+import { bool, coerce, condition, type TypedSql, typeOf, withDefaultType } from "./typed.ts";
 
 /** Compiles `not`, a sign, or `~` (bitwise NOT). */
 export function compilePrefix(operator: string, operand: TypedSql): TypedSql {

@@ -5,13 +5,13 @@
  *
  * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `coerce` converts it to another type.
  */
-import { unsupported } from "../refusals.js";
-import { isPath } from "../values/json.js";
-import type { SqlType } from "../values/sql-types.js";
-import { compileArithmetic, noSuchOperator } from "./arithmetic-operators.js";
-import { castTo, jsonText } from "./casts.js";
-import { asNumber, asStored } from "./mixed-types.js";
-import { bool, coerce, withDefaultType, type TypedSql, typeOf } from "./typed.js";
+import { unsupported } from "../refusals.ts";
+import { isPath } from "../values/json.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import { compileArithmetic, noSuchOperator } from "./arithmetic-operators.ts";
+import { castTo, jsonText } from "./casts.ts";
+import { asNumber, asStored } from "./mixed-types.ts";
+import { bool, coerce, withDefaultType, type TypedSql, typeOf } from "./typed.ts";
 
 export function compileOperator(operator: string, left: TypedSql, right: TypedSql): TypedSql {
   const operandsAs = (type: SqlType): string => `${coerce(left, type).sql},${coerce(right, type).sql}`;

@@ -6,15 +6,15 @@
  * The result is a `Relation`: the columns, and a function that writes the SQL once their final types are known. For
  * example, in `SELECT '1' UNION SELECT 2`, the left side learns only from the right side that it returns an integer.
  */
-import { unsupported } from "../refusals.js";
-import type { Body, Expression, Query } from "../syntax/tree.js";
-import { castTo } from "./casts.js";
-import { commonShape } from "./common-type.js";
-import { assertColumnCount, type Column, compile, withinComplexityLimits, type Relation, type Scope } from "./scope.js";
-import { compileSelect, resultPositionOf } from "./select.js";
-import { coerce } from "./typed.js";
-import { preventInliningIfRandom } from "./volatile.js";
-import { compileWithQuery } from "./with-queries.js";
+import { unsupported } from "../refusals.ts";
+import type { Body, Expression, Query } from "../syntax/tree.ts";
+import { castTo } from "./casts.ts";
+import { commonShape } from "./common-type.ts";
+import { assertColumnCount, type Column, compile, withinComplexityLimits, type Relation, type Scope } from "./scope.ts";
+import { compileSelect, resultPositionOf } from "./select.ts";
+import { coerce } from "./typed.ts";
+import { preventInliningIfRandom } from "./volatile.ts";
+import { compileWithQuery } from "./with-queries.ts";
 
 const NO_LIMIT = -1;
 

@@ -5,11 +5,11 @@
  * work.
  */
 import { foldName } from "@patina/database/threads";
-import { sqlStateError, tooComplex } from "../refusals.js";
-import { DEPTH_MAX } from "../syntax/cursor.js";
-import type { Expression, Query, Select } from "../syntax/tree.js";
-import type { SqlType } from "../values/sql-types.js";
-import type { TypedSql } from "./typed.js";
+import { sqlStateError, tooComplex } from "../refusals.ts";
+import { DEPTH_MAX } from "../syntax/cursor.ts";
+import type { Expression, Query, Select } from "../syntax/tree.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import type { TypedSql } from "./typed.ts";
 
 /**
  * Limits the compiler's work. Aliases and recursive queries are compiled repeatedly, so even short SQL could take very

@@ -6,15 +6,15 @@
  */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
-import { sqlStateError, tooComplex } from "../refusals.js";
-import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
-import { columnNameOf } from "./column-names.js";
-import { asViewColumn } from "./mixed-types.js";
-import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
-import { assertSortable, keySql, windowSql } from "./sort-keys.js";
-import { compileFrom } from "./sources.js";
-import { coerce, condition, jsonAsText, type TypedSql } from "./typed.js";
-import { rejectIfRandom } from "./volatile.js";
+import { sqlStateError, tooComplex } from "../refusals.ts";
+import type { Expression, Item, Select, Sort } from "../syntax/tree.ts";
+import { columnNameOf } from "./column-names.ts";
+import { asViewColumn } from "./mixed-types.ts";
+import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.ts";
+import { assertSortable, keySql, windowSql } from "./sort-keys.ts";
+import { compileFrom } from "./sources.ts";
+import { coerce, condition, jsonAsText, type TypedSql } from "./typed.ts";
+import { rejectIfRandom } from "./volatile.ts";
 
 /** SQLite's own limit. */
 const COLUMNS_MAX = 2000;

@@ -6,12 +6,12 @@
  * An exact match of the argument types is preferred, then implicit widening (such as an integer to a float), and
  * finally reading text as a timestamp or as JSON.
  */
-import { unsupported } from "../refusals.js";
-import type { Call } from "../syntax/tree.js";
-import type { SqlType } from "../values/sql-types.js";
-import { jsonText } from "./casts.js";
-import { type Signature, SIGNATURES } from "./signatures.js";
-import { coerce, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.js";
+import { unsupported } from "../refusals.ts";
+import type { Call } from "../syntax/tree.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import { jsonText } from "./casts.ts";
+import { type Signature, SIGNATURES } from "./signatures.ts";
+import { coerce, SCALE_MAX, withDefaultType, type TypedSql, typeOf, convertsImplicitly } from "./typed.ts";
 
 /**
  * A compiled call. For an aggregate, `sql` still has the placeholder `(#)`, and `aggregated` holds the arguments for

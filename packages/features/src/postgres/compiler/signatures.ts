@@ -16,7 +16,7 @@
  * The `patina_` functions are added to SQLite, to provide PostgreSQL's behaviour. Arrays are held as JSON text, and the
  * parser turns `a LIKE b` into a call of `operator like`, whose third argument is the escape character.
  */
-import type { SqlType } from "../values/sql-types.js";
+import type { SqlType } from "../values/sql-types.ts";
 
 export interface Signature {
   readonly takes: readonly (SqlType | "*")[];

@@ -4,11 +4,11 @@
  * to SQLite.
  */
 import { quoteName } from "@patina/database/threads";
-import { unsupported } from "../refusals.js";
-import type { Sort, Window } from "../syntax/tree.js";
-import { arrayItemTypeOf, type SqlType } from "../values/sql-types.js";
-import { compile, type Scope } from "./scope.js";
-import { withDefaultType, type TypedSql } from "./typed.js";
+import { unsupported } from "../refusals.ts";
+import type { Sort, Window } from "../syntax/tree.ts";
+import { arrayItemTypeOf, type SqlType } from "../values/sql-types.ts";
+import { compile, type Scope } from "./scope.ts";
+import { withDefaultType, type TypedSql } from "./typed.ts";
 
 /** Writes the parentheses after OVER. `base` names a window to extend, and `frame` is SQL like ` rows 2 preceding`. */
 export function windowSql({ base, partition, order, frame }: Window, scope: Scope): string {

@@ -6,10 +6,10 @@
  * field `m.app` has the SQL `patina_1."app"`.
  */
 import { foldName, quoteName } from "@patina/database/threads";
-import { sqlStateError, unsupported } from "../refusals.js";
-import type { Alias, Call, Join, Source } from "../syntax/tree.js";
-import { isTime, arrayItemTypeOf, type SqlType } from "../values/sql-types.js";
-import { type From, joinSources } from "./joins.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import type { Alias, Call, Join, Source } from "../syntax/tree.ts";
+import { isTime, arrayItemTypeOf, type SqlType } from "../values/sql-types.ts";
+import { type From, joinSources } from "./joins.ts";
 import {
   type Column,
   compile,
@@ -19,9 +19,9 @@ import {
   type Scope,
   type Table,
   finalizeRelation,
-} from "./scope.js";
-import { coerce, withDefaultType, type TypedSql, typeOf } from "./typed.js";
-import { preventInliningIfRandom } from "./volatile.js";
+} from "./scope.ts";
+import { coerce, withDefaultType, type TypedSql, typeOf } from "./typed.ts";
+import { preventInliningIfRandom } from "./volatile.ts";
 
 /** Compiles the comma-separated sources of a FROM clause. */
 export function compileFrom(sources: readonly Source[], scope: Scope): From {

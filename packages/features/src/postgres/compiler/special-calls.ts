@@ -5,16 +5,16 @@
  * A `TypedSql` is a compiled expression: its SQLite SQL with its PostgreSQL type. `combineInCommonType` converts
  * several of them to their common type, and passes their SQL to a callback that writes the call.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
-import type { Call } from "../syntax/tree.js";
-import { isNumber } from "../values/sql-types.js";
-import { castTo } from "./casts.js";
-import { commonShape, combineInCommonType } from "./common-type.js";
-import { compileOperator } from "./operators.js";
-import type { Scope } from "./scope.js";
-import type { CompiledCall } from "./signature-calls.js";
-import { coerce, condition, withDefaultType, sqlLiteralOf, type TypedSql } from "./typed.js";
-import { rejectIfRandom } from "./volatile.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import type { Call } from "../syntax/tree.ts";
+import { isNumber } from "../values/sql-types.ts";
+import { castTo } from "./casts.ts";
+import { commonShape, combineInCommonType } from "./common-type.ts";
+import { compileOperator } from "./operators.ts";
+import type { Scope } from "./scope.ts";
+import type { CompiledCall } from "./signature-calls.ts";
+import { coerce, condition, withDefaultType, sqlLiteralOf, type TypedSql } from "./typed.ts";
+import { rejectIfRandom } from "./volatile.ts";
 
 /** The offset of `lag` appears twice in the generated SQL, so without a limit each level of nesting would double it. */
 const OFFSET_CHARS_MAX = 10_000;

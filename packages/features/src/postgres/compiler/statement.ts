@@ -4,13 +4,13 @@
  * running it. A query that cannot be given PostgreSQL's behaviour is rejected.
  */
 import { AppError } from "@patina/base";
-import { parseQuery, parseView } from "../syntax/queries.js";
-import type { Query } from "../syntax/tree.js";
-import type { SqlType } from "../values/sql-types.js";
-import { assertReturnable } from "./casts.js";
-import { compileExpression } from "./expressions.js";
-import { compileQuery } from "./queries.js";
-import { type Column, type Context, type Scope, type Table, finalizeRelation } from "./scope.js";
+import { parseQuery, parseView } from "../syntax/queries.ts";
+import type { Query } from "../syntax/tree.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import { assertReturnable } from "./casts.ts";
+import { compileExpression } from "./expressions.ts";
+import { compileQuery } from "./queries.ts";
+import { type Column, type Context, type Scope, type Table, finalizeRelation } from "./scope.ts";
 
 export interface Compiled extends Table {
   /** The types of the parameters, which are called :p1, :p2 and so on in the generated SQL. */

@@ -6,9 +6,9 @@
  * type is known only at run time.
  */
 import type { SqlValue } from "@patina/base";
-import { sqlStateError } from "../refusals.js";
-import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "../values/sql-types.js";
-import { fromText } from "../values/text-forms.js";
+import { sqlStateError } from "../refusals.ts";
+import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "../values/sql-types.ts";
+import { fromText } from "../values/text-forms.ts";
 
 export interface TypedSql extends Shape {
   /** The SQL, which can be used as an operand without further parentheses. */

@@ -3,8 +3,8 @@
  * may duplicate an expression or move it out of a loop, which is harmless unless the expression is volatile (different
  * on each call). These functions either prevent that, or reject the query.
  */
-import { unsupported } from "../refusals.js";
-import type { Scope } from "./scope.js";
+import { unsupported } from "../refusals.ts";
+import type { Scope } from "./scope.ts";
 
 export function callsRandom(sql: string): boolean {
   // Quoted strings and names are removed first, so that their contents are not mistaken for a call.

@@ -4,9 +4,9 @@
  * digits or cuts text in the wrong place. Adding the no-op clause EXCLUDE NO OTHERS makes SQLite compute every frame
  * from scratch instead.
  */
-import type { Call } from "../syntax/tree.js";
-import { isSameName, type Scope } from "./scope.js";
-import { type TypedSql, typeOf } from "./typed.js";
+import type { Call } from "../syntax/tree.ts";
+import { isSameName, type Scope } from "./scope.ts";
+import { type TypedSql, typeOf } from "./typed.ts";
 
 /** The aggregates from which SQLite cannot always remove a row accurately. */
 const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_concat|array_agg|jsonb?_group_\w+)$/;

@@ -4,10 +4,10 @@
  * and the column types, so that the rest of the statement can read it like a table.
  */
 import { foldName } from "@patina/database/threads";
-import { sqlStateError } from "../refusals.js";
-import type { Alias, Query, Source } from "../syntax/tree.js";
-import { type Column, isSameName, newTableAlias, type Scope, type Table, finalizeRelation } from "./scope.js";
-import { callsRandom } from "./volatile.js";
+import { sqlStateError } from "../refusals.ts";
+import type { Alias, Query, Source } from "../syntax/tree.ts";
+import { type Column, isSameName, newTableAlias, type Scope, type Table, finalizeRelation } from "./scope.ts";
+import { callsRandom } from "./volatile.ts";
 
 export function compileWithQuery(
   { alias, query }: Query["named"][number],

@@ -13,8 +13,8 @@ import {
   applyToDecimals,
   quotientOf,
   withoutNoise,
-} from "../values/arithmetic.js";
-import type { Value } from "../values/text-forms.js";
+} from "../values/arithmetic.ts";
+import type { Value } from "../values/text-forms.ts";
 
 interface Summing<Sum> {
   readonly zero: Sum;

@@ -6,12 +6,12 @@
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
-import { COLUMN_TYPES } from "../column-types.js";
-import { sqlStateError } from "../refusals.js";
-import { SETTINGS } from "../settings.js";
-import { tokensOf } from "../syntax/tokens.js";
-import { roundDecimal } from "../values/numbers.js";
-import { arrayOf } from "../values/text-forms.js";
+import { COLUMN_TYPES } from "../column-types.ts";
+import { sqlStateError } from "../refusals.ts";
+import { SETTINGS } from "../settings.ts";
+import { tokensOf } from "../syntax/tokens.ts";
+import { roundDecimal } from "../values/numbers.ts";
+import { arrayOf } from "../values/text-forms.ts";
 
 export const CATALOG_FUNCTIONS: Readonly<Record<string, (...args: string[]) => SqlValue | boolean>> = {
   version: () => `PostgreSQL ${setting("server_version")} (Patina, on SQLite)`,

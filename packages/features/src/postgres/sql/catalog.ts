@@ -3,8 +3,8 @@
  * tables and columns. They are defined as temporary views over SQLite's own schema, so they reflect every schema
  * change. All tables appear in the schema `public`.
  */
-import { COLUMN_TYPES } from "../column-types.js";
-import { tokensOf } from "../syntax/tokens.js";
+import { COLUMN_TYPES } from "../column-types.ts";
+import { tokensOf } from "../syntax/tokens.ts";
 
 const TYPES = COLUMN_TYPES.map(({ oid, name, size }) => `(${oid}, '${name}', ${size})`).join();
 

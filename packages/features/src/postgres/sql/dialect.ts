@@ -9,19 +9,19 @@
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { assertReadStatement, DeclaredSchema, quoteName } from "@patina/database/threads";
-import { wireTypeOf } from "../column-types.js";
-import type { Column } from "../compiler/scope.js";
-import { compileStatement } from "../compiler/statement.js";
-import { sqlStateError, unsupported } from "../refusals.js";
-import { unpacked } from "../request.js";
-import { type Token, tokensOf } from "../syntax/tokens.js";
-import { parameterOf } from "../values/parameters.js";
-import { oidOf, typeWithOid } from "../values/sql-types.js";
-import { fromText, toText } from "../values/text-forms.js";
-import { addAggregates } from "./aggregates.js";
-import { CATALOG, readsEmptyCatalog } from "./catalog.js";
-import { addFunctions } from "./functions.js";
-import { Schema } from "./schema.js";
+import { wireTypeOf } from "../column-types.ts";
+import type { Column } from "../compiler/scope.ts";
+import { compileStatement } from "../compiler/statement.ts";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import { unpacked } from "../request.ts";
+import { type Token, tokensOf } from "../syntax/tokens.ts";
+import { parameterOf } from "../values/parameters.ts";
+import { oidOf, typeWithOid } from "../values/sql-types.ts";
+import { fromText, toText } from "../values/text-forms.ts";
+import { addAggregates } from "./aggregates.ts";
+import { CATALOG, readsEmptyCatalog } from "./catalog.ts";
+import { addFunctions } from "./functions.ts";
+import { Schema } from "./schema.ts";
 
 /** The type ids (oids) with which a client leaves a parameter's type unspecified. */
 const UNTYPED = [0, 705];

@@ -5,12 +5,12 @@
  */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { sqlStateError } from "../refusals.js";
-import { CATALOG_FUNCTIONS } from "./catalog-functions.js";
-import { NUMBER_FUNCTIONS, toFiniteNumber } from "./number-functions.js";
-import { TEXT_FUNCTIONS } from "./text-functions.js";
-import { TIME_FUNCTIONS } from "./time-functions.js";
-import { NULL_AWARE_FUNCTIONS, VALUE_FUNCTIONS } from "./value-functions.js";
+import { sqlStateError } from "../refusals.ts";
+import { CATALOG_FUNCTIONS } from "./catalog-functions.ts";
+import { NUMBER_FUNCTIONS, toFiniteNumber } from "./number-functions.ts";
+import { TEXT_FUNCTIONS } from "./text-functions.ts";
+import { TIME_FUNCTIONS } from "./time-functions.ts";
+import { NULL_AWARE_FUNCTIONS, VALUE_FUNCTIONS } from "./value-functions.ts";
 
 type Functions<Argument> = Readonly<Record<string, (...args: Argument[]) => SqlValue | boolean>>;
 

@@ -5,9 +5,9 @@
  * It converts each argument with `toFiniteNumber`, and rejects a result that is not finite, as for `sqrt(-1)`.
  */
 import type { SqlValue } from "@patina/base";
-import { unsupported } from "../refusals.js";
-import { outOfRange, roundFloat } from "../values/numbers.js";
-import { SECOND, timeText } from "../values/times.js";
+import { unsupported } from "../refusals.ts";
+import { outOfRange, roundFloat } from "../values/numbers.ts";
+import { SECOND, timeText } from "../values/times.ts";
 
 // oxfmt-ignore
 export const NUMBER_FUNCTIONS: Readonly<Record<string, (...args: number[]) => SqlValue | boolean>> = {

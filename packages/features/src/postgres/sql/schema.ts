@@ -5,9 +5,9 @@
  */
 import type { Database } from "@patina/sqlite";
 import { foldName, quoteName } from "@patina/database/threads";
-import type { Column, Table } from "../compiler/scope.js";
-import { columnsOfView } from "../compiler/statement.js";
-import { declaredType, isNumber, type SqlType } from "../values/sql-types.js";
+import type { Column, Table } from "../compiler/scope.ts";
+import { columnsOfView } from "../compiler/statement.ts";
+import { declaredType, isNumber, type SqlType } from "../values/sql-types.ts";
 
 const COLUMNS = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden <> 1";
 const DEFINITION = `SELECT sql FROM (SELECT * FROM sqlite_temp_schema UNION ALL SELECT * FROM main.sqlite_schema)

@@ -8,9 +8,9 @@
 import { createHash } from "node:crypto";
 import type { SqlValue } from "@patina/base";
 import { LRUCache } from "lru-cache";
-import { sqlStateError } from "../refusals.js";
-import { lengthOfArray } from "../values/json.js";
-import { likePatternOf, regExpOf } from "../values/patterns.js";
+import { sqlStateError } from "../refusals.ts";
+import { lengthOfArray } from "../values/json.ts";
+import { likePatternOf, regExpOf } from "../values/patterns.ts";
 
 const PATTERNS_MAX = 16;
 const REPEATED_CHARS_MAX = 1 << 24;

@@ -6,11 +6,11 @@
  * Every argument arrives as text, even a number. If any is NULL, the result is NULL without a call.
  */
 import type { SqlValue } from "@patina/base";
-import { unsupported } from "../refusals.js";
-import { formatTime, truncateTime } from "../values/calendar.js";
-import type { SqlType } from "../values/sql-types.js";
-import { fromText } from "../values/text-forms.js";
-import { microsOf, addInterval } from "../values/times.js";
+import { unsupported } from "../refusals.ts";
+import { formatTime, truncateTime } from "../values/calendar.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import { fromText } from "../values/text-forms.ts";
+import { microsOf, addInterval } from "../values/times.ts";
 
 /** Times in this form are already normalised. */
 const PLAIN_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/;

@@ -6,14 +6,14 @@
  * For example, `a + b` on integers becomes `patina_integer('+', a, b)`, which fails on overflow as PostgreSQL does.
  */
 import type { SqlValue } from "@patina/base";
-import { sqlStateError, unsupported } from "../refusals.js";
-import { decimalResult, checkedDivisor, floatResult, integerResult } from "../values/arithmetic.js";
-import { fieldOf } from "../values/calendar.js";
-import { memberOf, memberText, memberValue, scalarIn } from "../values/json.js";
-import { roundDecimal } from "../values/numbers.js";
-import type { SqlType } from "../values/sql-types.js";
-import { arrayOf, cast, fromText, type Value } from "../values/text-forms.js";
-import { sliceBounds, split } from "./text-functions.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import { decimalResult, checkedDivisor, floatResult, integerResult } from "../values/arithmetic.ts";
+import { fieldOf } from "../values/calendar.ts";
+import { memberOf, memberText, memberValue, scalarIn } from "../values/json.ts";
+import { roundDecimal } from "../values/numbers.ts";
+import type { SqlType } from "../values/sql-types.ts";
+import { arrayOf, cast, fromText, type Value } from "../values/text-forms.ts";
+import { sliceBounds, split } from "./text-functions.ts";
 
 /** Stands for an unknown number of decimal places. Passing NULL instead would make the whole result NULL. */
 const UNKNOWN_SCALE = -1n;

@@ -8,10 +8,10 @@
  * - `takeOne(a, b)` consumes and returns either token.
  * - `readThenExpect(end, read)` calls `read`, and then requires the token `end`.
  */
-import { unsupported } from "../refusals.js";
-import type { ExpressionParser } from "./expression-parser.js";
-import { PRECEDENCE } from "./precedence.js";
-import type { Call, Expression, Sort, Window } from "./tree.js";
+import { unsupported } from "../refusals.ts";
+import type { ExpressionParser } from "./expression-parser.ts";
+import { PRECEDENCE } from "./precedence.ts";
+import type { Call, Expression, Sort, Window } from "./tree.ts";
 
 /** The tokens that a window frame may consist of, as in `ROWS BETWEEN 2 PRECEDING AND CURRENT ROW`. */
 const FRAME =

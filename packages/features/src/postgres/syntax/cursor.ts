@@ -3,8 +3,8 @@
  * and consume tokens, and limits a statement's size and nesting. When parsing fails, it distinguishes real syntax
  * errors from valid PostgreSQL syntax that Patina does not support.
  */
-import { sqlStateError, tooComplex, unsupported } from "../refusals.js";
-import { type Token, tokensOf } from "./tokens.js";
+import { sqlStateError, tooComplex, unsupported } from "../refusals.ts";
+import { type Token, tokensOf } from "./tokens.ts";
 
 /** The greatest depth of a statement's tree. Each operator in a chain such as `a + b + c` adds one level. */
 export const DEPTH_MAX = 400;

@@ -2,8 +2,8 @@
  * Declares what the parsers of operands and function calls need in order to parse the expressions nested in them.
  * `ExpressionReader` implements it. That class calls those parsers, so importing it from them would be circular.
  */
-import type { Cursor } from "./cursor.js";
-import type { Expression, Query } from "./tree.js";
+import type { Cursor } from "./cursor.ts";
+import type { Expression, Query } from "./tree.ts";
 
 export interface ExpressionParser {
   readonly cursor: Cursor;

@@ -3,13 +3,13 @@
  * operand, and then each following operator with its right side. A right side may contain only operators that bind more
  * tightly (have a higher level). In `a + b * c - d`, the right side of `+` is therefore `b * c`.
  */
-import type { Cursor } from "./cursor.js";
-import type { ExpressionParser } from "./expression-parser.js";
-import { ABOVE_ARITHMETIC, JsonArrows } from "./json-arrows.js";
-import { readOperand } from "./operands.js";
-import { OperationReader } from "./operations.js";
-import { nextOperatorLevel, PRECEDENCE } from "./precedence.js";
-import type { Expression, Query } from "./tree.js";
+import type { Cursor } from "./cursor.ts";
+import type { ExpressionParser } from "./expression-parser.ts";
+import { ABOVE_ARITHMETIC, JsonArrows } from "./json-arrows.ts";
+import { readOperand } from "./operands.ts";
+import { OperationReader } from "./operations.ts";
+import { nextOperatorLevel, PRECEDENCE } from "./precedence.ts";
+import type { Expression, Query } from "./tree.ts";
 
 export class ExpressionReader implements ExpressionParser {
   readonly cursor: Cursor;

@@ -5,9 +5,9 @@
  *
  * `levelMin` is the lowest operator precedence that the expression being parsed may contain.
  */
-import type { ExpressionParser } from "./expression-parser.js";
-import { PRECEDENCE } from "./precedence.js";
-import type { Expression } from "./tree.js";
+import type { ExpressionParser } from "./expression-parser.ts";
+import { PRECEDENCE } from "./precedence.ts";
+import type { Expression } from "./tree.ts";
 
 /** Reading at this level stops before any arithmetic operator, since a sign, as in `-x`, binds more tightly. */
 export const ABOVE_ARITHMETIC = PRECEDENCE.sign;

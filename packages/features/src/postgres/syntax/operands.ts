@@ -6,12 +6,12 @@
  * On the token cursor, `takeIf(a, b)` consumes the sequence `a b` if it comes next, while `takeOne(a, b)` consumes
  * either token. `readThenExpect(end, read)` calls `read` first, although it is the second argument.
  */
-import { unsupported } from "../refusals.js";
-import { readCall } from "./calls.js";
-import type { ExpressionParser } from "./expression-parser.js";
-import { PRECEDENCE } from "./precedence.js";
-import type { Case, Expression } from "./tree.js";
-import { readTypeName } from "./type-names.js";
+import { unsupported } from "../refusals.ts";
+import { readCall } from "./calls.ts";
+import type { ExpressionParser } from "./expression-parser.ts";
+import { PRECEDENCE } from "./precedence.ts";
+import type { Case, Expression } from "./tree.ts";
+import { readTypeName } from "./type-names.ts";
 
 const UNIT = /^(year|month|day|hour|minute|second)$/;
 const TYPE_OF_LITERAL =

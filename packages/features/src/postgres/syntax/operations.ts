@@ -5,14 +5,14 @@
  * On the token cursor, `takeIf` consumes a sequence of tokens if it comes next, and `takeOne` one of several
  * alternatives. `readThenExpect("]", read)` calls `read` first, and then requires `]`.
  */
-import { unsupported } from "../refusals.js";
-import { call } from "./calls.js";
-import type { Cursor } from "./cursor.js";
-import type { ExpressionParser } from "./expression-parser.js";
-import { isJsonArrow, type JsonArrows } from "./json-arrows.js";
-import { nextOperatorLevel } from "./precedence.js";
-import type { Expression } from "./tree.js";
-import { readTypeName } from "./type-names.js";
+import { unsupported } from "../refusals.ts";
+import { call } from "./calls.ts";
+import type { Cursor } from "./cursor.ts";
+import type { ExpressionParser } from "./expression-parser.ts";
+import { isJsonArrow, type JsonArrows } from "./json-arrows.ts";
+import { nextOperatorLevel } from "./precedence.ts";
+import type { Expression } from "./tree.ts";
+import { readTypeName } from "./type-names.ts";
 
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
 

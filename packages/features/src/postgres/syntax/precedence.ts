@@ -2,7 +2,7 @@
  * PostgreSQL's operator precedence, for the expression parser. An operator with a higher level binds more tightly, so
  * `*` has a higher level than `+`.
  */
-import type { Cursor } from "./cursor.js";
+import type { Cursor } from "./cursor.ts";
 
 /** Operators by precedence, from loosest to tightest. The empty entries are the levels of prefix NOT and of signs. */
 const LEVELS = [

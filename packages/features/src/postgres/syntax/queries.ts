@@ -11,11 +11,11 @@
  * A library with PostgreSQL's grammar, such as libpg-query, would reject the SQLite syntax in which views are written.
  */
 import { AppError } from "@patina/base";
-import { unsupported } from "../refusals.js";
-import { readCall, readOrder, readWindow } from "./calls.js";
-import { Cursor } from "./cursor.js";
-import { ExpressionReader } from "./expressions.js";
-import type { Alias, Body, Expression, Item, Query, Select, Source } from "./tree.js";
+import { unsupported } from "../refusals.ts";
+import { readCall, readOrder, readWindow } from "./calls.ts";
+import { Cursor } from "./cursor.ts";
+import { ExpressionReader } from "./expressions.ts";
+import type { Alias, Body, Expression, Item, Query, Select, Source } from "./tree.ts";
 
 /** The first words of statements that are not read-only queries. */
 const NON_QUERY_VERB = new RegExp(

@@ -3,7 +3,7 @@
  * dollar-quoted strings. It also accepts SQLite's blob literals, and its names in backticks or square brackets.
  */
 import { foldName } from "@patina/database/threads";
-import { sqlStateError, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
 
 export interface Token {
   readonly kind: "word" | "quoted" | "string" | "number" | "blob" | "parameter" | "symbol";

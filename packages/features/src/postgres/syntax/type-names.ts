@@ -3,8 +3,8 @@
  * PostgreSQL listener. Synonyms from standard SQL and SQLite are mapped to PostgreSQL's internal names, so `bigint`
  * becomes `int8`.
  */
-import type { Cursor } from "./cursor.js";
-import type { TypeName } from "./tree.js";
+import type { Cursor } from "./cursor.ts";
+import type { TypeName } from "./tree.ts";
 
 const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["int", "int4"],

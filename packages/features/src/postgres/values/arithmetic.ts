@@ -3,9 +3,9 @@
  * queries call. PostgreSQL reports overflow and division by zero as errors, whereas SQLite carries on with a real, an
  * infinity or NULL. A `numeric` is stored as a double but calculated in decimal, so that 0.1 + 0.2 is 0.3.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
-import { checkedNumeric, outOfRange, roundDecimal } from "./numbers.js";
-import { checkedInt64, fromText, type Value } from "./text-forms.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import { checkedNumeric, outOfRange, roundDecimal } from "./numbers.ts";
+import { checkedInt64, fromText, type Value } from "./text-forms.ts";
 
 /** The number `digits` × 10 ^ `exponent`. */
 export interface Decimal {

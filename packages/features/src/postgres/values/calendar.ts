@@ -2,8 +2,8 @@
  * Implements PostgreSQL's `extract`, `date_trunc` and `to_char` for the PostgreSQL listener. Times arrive as normalised
  * UTC text such as `2026-03-01 10:00:30`, so most fields can be read at fixed character positions.
  */
-import { unsupported } from "../refusals.js";
-import { DAY, dayOf, microsOf, timeText } from "./times.js";
+import { unsupported } from "../refusals.ts";
+import { DAY, dayOf, microsOf, timeText } from "./times.ts";
 
 /** The character range of each field in a time's text. */
 const FIELD_RANGES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map([

@@ -4,7 +4,7 @@
  * the first of duplicate keys instead of the last, and accept JSON5.
  */
 import type { SqlValue } from "@patina/base";
-import { sqlStateError, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
 
 const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 /** Both patterns match whole strings too, so that punctuation or white space inside a string is passed over. */

@@ -2,7 +2,7 @@
  * Rounds and formats numbers as PostgreSQL does, so that the PostgreSQL listener returns the same digits. The rules
  * differ between `numeric` (decimal) and `double precision` (float), although Patina holds both as doubles.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
 
 /** Rounds a `numeric`, by default with halves away from zero. It works in decimal, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {

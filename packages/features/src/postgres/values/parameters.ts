@@ -5,10 +5,10 @@
  */
 import { isUtf8 } from "node:buffer";
 import type { SqlValue } from "@patina/base";
-import { sqlStateError } from "../refusals.js";
-import { arrayItemTypeOf, type SqlType, typeWithOid } from "./sql-types.js";
-import { arrayOf, fromText, type Value, checkedIntervalMicros } from "./text-forms.js";
-import { DAY, timeText, YEAR_2000 } from "./times.js";
+import { sqlStateError } from "../refusals.ts";
+import { arrayItemTypeOf, type SqlType, typeWithOid } from "./sql-types.ts";
+import { arrayOf, fromText, type Value, checkedIntervalMicros } from "./text-forms.ts";
+import { DAY, timeText, YEAR_2000 } from "./times.ts";
 
 const [UUID, JSONB] = [2950, 3802];
 

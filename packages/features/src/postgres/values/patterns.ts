@@ -3,7 +3,7 @@
  * JavaScript's, and LIKE patterns become SQLite's. Syntax that has no certain equivalent is rejected, so that it cannot
  * silently match different rows.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
 
 const LETTER = String.raw`\p{Alphabetic}`;
 const WORD = `${LETTER}0-9_`;

@@ -5,11 +5,11 @@
  * while a query runs.
  */
 import type { SqlValue } from "@patina/base";
-import { sqlStateError, unsupported } from "../refusals.js";
-import { parsedJson } from "./json.js";
-import { decimalText, floatText, checkedNumeric, outOfRange, roundDecimal, roundFloat } from "./numbers.js";
-import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "./sql-types.js";
-import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./times.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
+import { parsedJson } from "./json.ts";
+import { decimalText, floatText, checkedNumeric, outOfRange, roundDecimal, roundFloat } from "./numbers.ts";
+import { isNumber, isTime, arrayItemTypeOf, type Shape, type SqlType } from "./sql-types.ts";
+import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./times.ts";
 
 export type Value = NonNullable<SqlValue>;
 

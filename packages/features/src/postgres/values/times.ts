@@ -2,7 +2,7 @@
  * Parses, formats and shifts times and intervals for the PostgreSQL listener. Calculations use microseconds since 1970,
  * while times in SQL are text such as `2026-03-01 10:00:30`. The time zone is always UTC, so every day has 24 hours.
  */
-import { sqlStateError, unsupported } from "../refusals.js";
+import { sqlStateError, unsupported } from "../refusals.ts";
 
 export const SECOND = 1_000_000n;
 export const DAY = 86_400n * SECOND;

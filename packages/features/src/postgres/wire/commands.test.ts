@@ -1,6 +1,6 @@
 /** A session command is rejected only if it asks for an isolation level above READ COMMITTED. */
 import { expect, test } from "vitest";
-import { commandsOf } from "./commands.js";
+import { commandsOf } from "./commands.ts";
 
 test.each([
   "SET application_name = 'serializable'",

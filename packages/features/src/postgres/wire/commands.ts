@@ -3,8 +3,8 @@
  * database. A session command, such as BEGIN, SET or COMMIT, never reaches the database. SHOW is rewritten as a query.
  */
 import { quoteName } from "@patina/database/threads";
-import { PostgresError } from "./errors.js";
-import { type Outline, outlineStatements } from "./outlines.js";
+import { PostgresError } from "./errors.ts";
+import { type Outline, outlineStatements } from "./outlines.ts";
 
 export type Command =
   | { readonly kind: "query"; readonly sql: string; readonly parameters: number }

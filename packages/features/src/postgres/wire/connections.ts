@@ -6,11 +6,11 @@
 import type { Socket } from "node:net";
 import type { RequestHandle, Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
-import type { Caller, PostgresAgent } from "../ports.js";
-import { ANNOUNCED } from "../settings.js";
-import { asPostgresError } from "./errors.js";
-import { errorMessage, type Fields, int32, message, text, violation, Wire } from "./messages.js";
-import { Session } from "./session.js";
+import type { Caller, PostgresAgent } from "../ports.ts";
+import { ANNOUNCED } from "../settings.ts";
+import { asPostgresError } from "./errors.ts";
+import { errorMessage, type Fields, int32, message, text, violation, Wire } from "./messages.ts";
+import { Session } from "./session.ts";
 
 /**
  * A connection's first message starts with the protocol version (3.0), or with one of the three request codes below.

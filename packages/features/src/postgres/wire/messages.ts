@@ -5,7 +5,7 @@
  */
 import type { Socket } from "node:net";
 import { shortened } from "@patina/base";
-import { PostgresError } from "./errors.js";
+import { PostgresError } from "./errors.ts";
 
 export function message(kind: string, ...fields: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.from(kind), int32(fields.reduce((sum, { length }) => sum + length, 4)), ...fields]);

@@ -3,8 +3,8 @@
  * to the database. The listener handles session commands such as BEGIN and SET itself. This file splits the text at its
  * semicolons, and notes enough about each statement to tell what it is without parsing it.
  */
-import { type Token, tokensOf } from "../syntax/tokens.js";
-import { PostgresError } from "./errors.js";
+import { type Token, tokensOf } from "../syntax/tokens.ts";
+import { PostgresError } from "./errors.ts";
 
 /** The most statements in one message. Session commands run without yielding, so more would hold up other clients. */
 const COMMANDS_MAX = 10_000;

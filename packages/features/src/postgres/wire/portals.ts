@@ -2,10 +2,10 @@
  * Holds the portals of one PostgreSQL session by name. A portal is a prepared statement with values bound to its
  * parameters. Once its query has started, a portal may occupy a query process, so it must be closed to free that.
  */
-import type { Bound } from "../request.js";
-import { PostgresError } from "./errors.js";
-import type { Prepared } from "./prepared-statements.js";
-import type { Result } from "./result.js";
+import type { Bound } from "../request.ts";
+import { PostgresError } from "./errors.ts";
+import type { Prepared } from "./prepared-statements.ts";
+import type { Result } from "./result.ts";
 
 export interface Portal {
   readonly prepared: Prepared;

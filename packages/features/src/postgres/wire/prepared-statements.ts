@@ -2,10 +2,10 @@
  * Holds the prepared statements of one PostgreSQL session by name, and limits their number and total size. Preparing
  * only classifies and stores the SQL. A query is compiled later, when the client sends Describe or Execute.
  */
-import type { PostgresLimits } from "../ports.js";
-import { type Command, commandsOf } from "./commands.js";
-import { PostgresError, tooMany } from "./errors.js";
-import type { Column } from "./result.js";
+import type { PostgresLimits } from "../ports.ts";
+import { type Command, commandsOf } from "./commands.ts";
+import { PostgresError, tooMany } from "./errors.ts";
+import type { Column } from "./result.ts";
 
 const UNDECLARED_TYPE = 0;
 const BYTES_PER_PARAMETER = 8;

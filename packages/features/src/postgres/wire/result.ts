@@ -3,9 +3,9 @@
  * encoded here as protocol messages, in text or binary format. A client may fetch the rows in several parts, so
  * `Result` buffers those that it has not sent yet.
  */
-import { wireTypeOf, type ColumnType } from "../column-types.js";
-import type { Rows } from "../ports.js";
-import { int16, int32, message, text, type Wire } from "./messages.js";
+import { wireTypeOf, type ColumnType } from "../column-types.ts";
+import type { Rows } from "../ports.ts";
+import { int16, int32, message, text, type Wire } from "./messages.ts";
 
 export interface Column {
   readonly name: string;

@@ -10,15 +10,15 @@
  *
  * Transactions are only simulated, because all queries are read-only and each reads its own snapshot.
  */
-import type { Caller, PostgresAgent, Rows } from "../ports.js";
-import { packed, type Request } from "../request.js";
-import { type Command, commandsOf } from "./commands.js";
-import { asPostgresError, PostgresError, tooMany } from "./errors.js";
-import { errorMessage, type Fields, int16, int32, message, text, violation, type Wire } from "./messages.js";
-import { type Portal, Portals } from "./portals.js";
-import { pinOrCheckColumns, type Prepared, PreparedStatements } from "./prepared-statements.js";
-import { columnsOf, description, isBinary, Result } from "./result.js";
-import { TransactionStatus } from "./transaction-status.js";
+import type { Caller, PostgresAgent, Rows } from "../ports.ts";
+import { packed, type Request } from "../request.ts";
+import { type Command, commandsOf } from "./commands.ts";
+import { asPostgresError, PostgresError, tooMany } from "./errors.ts";
+import { errorMessage, type Fields, int16, int32, message, text, violation, type Wire } from "./messages.ts";
+import { type Portal, Portals } from "./portals.ts";
+import { pinOrCheckColumns, type Prepared, PreparedStatements } from "./prepared-statements.ts";
+import { columnsOf, description, isBinary, Result } from "./result.ts";
+import { TransactionStatus } from "./transaction-status.ts";
 
 /** The letters that identify the client's and the server's messages. */
 const CLIENT = {

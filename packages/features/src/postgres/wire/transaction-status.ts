@@ -7,7 +7,7 @@
  * COMMIT and ROLLBACK lead back to `idle`, and ROLLBACK TO a savepoint leads back to `open`. A failed transaction
  * rejects all other commands.
  */
-import { PostgresError } from "./errors.js";
+import { PostgresError } from "./errors.ts";
 
 const STATUS_LETTERS = { idle: "I", open: "T", failed: "E" } as const;
 

@@ -8,15 +8,15 @@
  * to the query's tables then causes another whole run.
  */
 import type { Database } from "@patina/sqlite";
-import type { TableKeys } from "../changed-keys.js";
-import type { LiveQueriesLimits } from "../limits.js";
-import type { QuerySpec } from "../query-spec.js";
-import { cellsText, typedCellsText } from "../value-text.js";
-import type { Run } from "../whole-runs.js";
-import type { Deadline } from "./deadline.js";
-import { IncrementalUpdater, type RowUpdates } from "./increments.js";
-import type { QueryIndex, TableUse } from "./query-index.js";
-import { TimeBudget } from "./time-share.js";
+import type { TableKeys } from "../changed-keys.ts";
+import type { LiveQueriesLimits } from "../limits.ts";
+import type { QuerySpec } from "../query-spec.ts";
+import { cellsText, typedCellsText } from "../value-text.ts";
+import type { Run } from "../whole-runs.ts";
+import type { Deadline } from "./deadline.ts";
+import { IncrementalUpdater, type RowUpdates } from "./increments.ts";
+import type { QueryIndex, TableUse } from "./query-index.ts";
+import { TimeBudget } from "./time-share.ts";
 
 export interface TrackerContext<Query> {
   readonly db: Database;

@@ -8,9 +8,9 @@
  * 3. Task 7 is deleted. Neither the database nor a match links task 7 to host 2, so the count stays too high.
  */
 import { must } from "@patina/base";
-import type { GroupStatements } from "../plan/keyed-plan.js";
-import { mayHaveInvalidUtf8 } from "../plan/match.js";
-import { firstSourceKey, type MatchTracker } from "./match-tracker.js";
+import type { GroupStatements } from "../plan/keyed-plan.ts";
+import { mayHaveInvalidUtf8 } from "../plan/match.ts";
+import { firstSourceKey, type MatchTracker } from "./match-tracker.ts";
 
 /** Updates the matches of `groups`. If a row has moved to or from another group, adds that group to `groups`. */
 export function syncGroups<Query>(

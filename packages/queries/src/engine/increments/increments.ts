@@ -11,15 +11,15 @@
  */
 import { must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { TableKeys } from "../changed-keys.js";
-import type { KeyedPlan } from "../plan/keyed-plan.js";
-import { matchText } from "../plan/match.js";
-import type { Plan } from "../plan/plan.js";
-import { syncGroups } from "./group-sync.js";
-import { KeyReader } from "./key-reader.js";
-import { MatchSet, type Source } from "./match-set.js";
-import { MatchTracker } from "./match-tracker.js";
-import type { QueryIndex } from "./query-index.js";
+import type { TableKeys } from "../changed-keys.ts";
+import type { KeyedPlan } from "../plan/keyed-plan.ts";
+import { matchText } from "../plan/match.ts";
+import type { Plan } from "../plan/plan.ts";
+import { syncGroups } from "./group-sync.ts";
+import { KeyReader } from "./key-reader.ts";
+import { MatchSet, type Source } from "./match-set.ts";
+import { MatchTracker } from "./match-tracker.ts";
+import type { QueryIndex } from "./query-index.ts";
 
 /**
  * Maps the key of a result row (its match, or its GROUP BY values) to its new cells, or to `NOT_IN_RESULT` if the row

@@ -5,8 +5,8 @@
  */
 import { sizeOfValue, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { tooLarge } from "../limits.js";
-import { keyValues } from "../value-text.js";
+import { tooLarge } from "../limits.ts";
+import { keyValues } from "../value-text.ts";
 
 /**
  * The most that one update may read, for example when a changed row joins with many others. Beyond this, the query runs

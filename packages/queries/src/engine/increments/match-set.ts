@@ -5,10 +5,10 @@
  *
  * The set also registers each matched row in the `QueryIndex`, which routes changes of that row to this query.
  */
-import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
-import { groupOf, keysOf } from "../plan/match.js";
-import { MultiMap } from "./multi-map.js";
-import type { QueryIndex, TableUse } from "./query-index.js";
+import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.ts";
+import { groupOf, keysOf } from "../plan/match.ts";
+import { MultiMap } from "./multi-map.ts";
+import type { QueryIndex, TableUse } from "./query-index.ts";
 
 /** A table in the query's FROM clause. `matches` maps a row's key to the matches that contain the row. */
 export type Source<Query> = KeyedSource & TableUse<Query> & { readonly matches: MultiMap<string> };

@@ -4,12 +4,12 @@
  * both keys. This class updates the matches after a write: `keysToReread` picks the rows, and
  * `refreshAndListGroups` rereads each row.
  */
-import type { TableKeys } from "../changed-keys.js";
-import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
-import { groupOf, keysOf, matchText } from "../plan/match.js";
-import { keyText } from "../value-text.js";
-import type { KeyReader } from "./key-reader.js";
-import type { MatchSet, Source } from "./match-set.js";
+import type { TableKeys } from "../changed-keys.ts";
+import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.ts";
+import { groupOf, keysOf, matchText } from "../plan/match.ts";
+import { keyText } from "../value-text.ts";
+import type { KeyReader } from "./key-reader.ts";
+import type { MatchSet, Source } from "./match-set.ts";
 
 export class MatchTracker<Query> {
   readonly remembered: MatchSet<Query>;

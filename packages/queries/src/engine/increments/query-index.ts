@@ -11,9 +11,9 @@
 import type { SqlValue } from "@patina/base";
 import { keyEquals, quoteName } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { bucketOf, type Equalities } from "../plan/equalities.js";
-import { keyText } from "../value-text.js";
-import { MultiMap } from "./multi-map.js";
+import { bucketOf, type Equalities } from "../plan/equalities.ts";
+import { keyText } from "../value-text.ts";
+import { MultiMap } from "./multi-map.ts";
 
 /** One use of a table in a query. A query that joins a table with itself has two. */
 export interface TableUse<Query> {

@@ -4,9 +4,9 @@
  * only once a row makes SQLite call them.
  */
 import { tokensInParentheses, splitAtCommas, nameOf } from "@patina/database/threads";
-import { currentTimeError, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
-import type { ConstantOf } from "./equalities.js";
-import type { Tokens } from "./select-parts.js";
+import { currentTimeError, meansNow, TIME_ARGUMENTS } from "../sql-functions.ts";
+import type { ConstantOf } from "./equalities.ts";
+import type { Tokens } from "./select-parts.ts";
 
 /** `constantOf` returns the value of a token that is a literal or a bound parameter. */
 export function rejectCurrentTime(tokens: Tokens, constantOf: ConstantOf): void {

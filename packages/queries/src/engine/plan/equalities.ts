@@ -8,7 +8,7 @@
  */
 import type { SqlValue } from "@patina/base";
 import { tokensInParentheses, isWord, splitAtCommas, type Token } from "@patina/database/threads";
-import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
+import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.ts";
 
 /** A row can match the query only if its values in `columns`, passed to `bucketOf`, give one of `buckets`. */
 export interface Equalities {

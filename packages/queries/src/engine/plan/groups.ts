@@ -4,7 +4,7 @@
  * `group_concat` does not qualify, because its result depends on the order in which SQLite reads the rows.
  */
 import { tokensInParentheses, isWord, splitAtCommas, withoutParentheses } from "@patina/database/threads";
-import { columnOf, isNamed, type SelectParts, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
+import { columnOf, isNamed, type SelectParts, type Source, type SourceColumn, type Tokens } from "./select-parts.ts";
 
 /** Aggregates whose result does not depend on the order in which SQLite reads the rows. */
 const ORDER_INDEPENDENT = ["COUNT", "SUM", "TOTAL", "AVG", "MIN", "MAX"];

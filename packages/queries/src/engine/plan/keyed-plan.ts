@@ -11,10 +11,10 @@
  * the result rows do not show every match. Only those queries also get a `matchesSql`, which reads just the matches.
  */
 import { conjunctsOf } from "@patina/database/threads";
-import { type Equalities, equalitiesOf } from "./equalities.js";
-import { KeyedSql } from "./keyed-sql.js";
-import type { SelectParts } from "./select-parts.js";
-import { chooseStrategy, type PlanContext, type Unit } from "./update-strategy.js";
+import { type Equalities, equalitiesOf } from "./equalities.ts";
+import { KeyedSql } from "./keyed-sql.ts";
+import type { SelectParts } from "./select-parts.ts";
+import { chooseStrategy, type PlanContext, type Unit } from "./update-strategy.ts";
 
 /** The statements for the whole result, for one row of each table (`sources`), and for one GROUP BY group. */
 export interface KeyedPlan {

@@ -8,8 +8,8 @@
  *   SELECT app, count(*), (app) FROM … WHERE (app) IS @k0 … GROUP BY app    the result row of one group
  */
 import { keyEquals, quoteName } from "@patina/database/threads";
-import { TICK } from "../sql-functions.js";
-import type { SelectParts, Source, Tokens } from "./select-parts.js";
+import { TICK } from "../sql-functions.ts";
+import type { SelectParts, Source, Tokens } from "./select-parts.ts";
 
 export class KeyedSql {
   readonly #query: SelectParts;

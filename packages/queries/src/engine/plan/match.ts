@@ -4,8 +4,8 @@
  * that it can be the key of a map. The string has one line for each table's primary key: one for 7, and one for 2.
  */
 import type { SqlValue } from "@patina/base";
-import { keyText } from "../value-text.js";
-import type { KeyedPlan } from "./keyed-plan.js";
+import { keyText } from "../value-text.ts";
+import type { KeyedPlan } from "./keyed-plan.ts";
 
 /** Reads the match that begins at column `start` of a row. `sources` are the tables in the query's FROM clause. */
 export function matchText({ sources, unit }: KeyedPlan, row: readonly SqlValue[], start: number): string {

@@ -2,7 +2,7 @@
 import { Database } from "@patina/sqlite";
 import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { WholeRuns } from "../whole-runs.js";
+import { WholeRuns } from "../whole-runs.ts";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT)";
 const db = new Database(":memory:").exec(

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
-import { defaultLiveQueriesLimits } from "../limits.js";
-import type { LiveParams } from "../live-parameters.js";
-import { openStore } from "../../testing/local-queries.js";
-import { WholeRuns } from "../whole-runs.js";
-import type { Plan } from "./plan.js";
+import { defaultLiveQueriesLimits } from "../limits.ts";
+import type { LiveParams } from "../live-parameters.ts";
+import { openStore } from "../../testing/local-queries.ts";
+import { WholeRuns } from "../whole-runs.ts";
+import type { Plan } from "./plan.ts";
 
 const SCHEMA = `
 CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, app TEXT, cpus INTEGER, note);

@@ -16,13 +16,13 @@ import {
   tokenize,
 } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
-import { bindParameters, sqlWithRenamedParameters } from "../live-parameters.js";
-import type { QuerySpec } from "../query-spec.js";
-import { rejectCurrentTime } from "./current-time.js";
-import type { ConstantOf } from "./equalities.js";
-import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.js";
-import { readProgram } from "./program.js";
-import { selectParts, type Tokens } from "./select-parts.js";
+import { bindParameters, sqlWithRenamedParameters } from "../live-parameters.ts";
+import type { QuerySpec } from "../query-spec.ts";
+import { rejectCurrentTime } from "./current-time.ts";
+import type { ConstantOf } from "./equalities.ts";
+import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.ts";
+import { readProgram } from "./program.ts";
+import { selectParts, type Tokens } from "./select-parts.ts";
 
 export interface Plan {
   /** The query, with its parameters renamed to `@p1`, `@p2`, … */

@@ -5,7 +5,7 @@
  */
 import { AppError, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { currentTimeError } from "../sql-functions.js";
+import { currentTimeError } from "../sql-functions.ts";
 
 export interface Program {
   /** Replicated tables, spelled as in the schema. */

@@ -3,9 +3,9 @@
  * engine tracks the query's _matches_: the combinations of rows that its FROM clause yields, such as task 7 on host 2.
  */
 import { conjunctsOf, isWord } from "@patina/database/threads";
-import type { ConstantOf } from "./equalities.js";
-import { groupTermsOf } from "./groups.js";
-import type { SelectParts, Tokens } from "./select-parts.js";
+import type { ConstantOf } from "./equalities.ts";
+import { groupTermsOf } from "./groups.ts";
+import type { SelectParts, Tokens } from "./select-parts.ts";
 
 /** What is recomputed when a match changes: its result row, its GROUP BY group, or the whole query. */
 export type Unit = "row" | "group" | "query";

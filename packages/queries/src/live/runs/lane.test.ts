@@ -1,6 +1,6 @@
 /** Callers take turns in a lane. */
 import { expect, test } from "vitest";
-import { Lane } from "./lane.js";
+import { Lane } from "./lane.ts";
 
 test.each([1, 2])(
   "with %i places, a caller gets the next one however many runs another has waiting",

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
-import { defaultLiveQueriesConfig } from "../config.js";
-import type * as Built from "./run-pool.js";
+import { defaultLiveQueriesConfig } from "../config.ts";
+import type * as Built from "./run-pool.ts";
 
 const built = new URL("../../../dist/live/runs/run-pool.js", import.meta.url).href;
 const { RunPool } = (await import(built)) as typeof Built;

@@ -13,12 +13,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { type AppError, asAppError } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { Run, RunRequest } from "../../engine/whole-runs.js";
-import type { LiveQueriesConfig } from "../config.js";
-import { Lane } from "./lane.js";
-import type { RunProcess } from "./run-process.js";
-import { RunProcesses } from "./run-processes.js";
-import { WalPause } from "./wal-pause.js";
+import type { Run, RunRequest } from "../../engine/whole-runs.ts";
+import type { LiveQueriesConfig } from "../config.ts";
+import { Lane } from "./lane.ts";
+import type { RunProcess } from "./run-process.ts";
+import { RunProcesses } from "./run-processes.ts";
+import { WalPause } from "./wal-pause.ts";
 
 /** What the pool remembers about one query from its earlier runs. */
 interface QueryState {

@@ -5,10 +5,10 @@
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError } from "@patina/base";
-import type { Run, RunRequest } from "../../engine/whole-runs.js";
-import { watchMemory } from "../../readers/memory.js";
-import type { LiveQueriesConfig } from "../config.js";
-import { errorOf, type LiveFailure } from "../protocol.js";
+import type { Run, RunRequest } from "../../engine/whole-runs.ts";
+import { watchMemory } from "../../readers/memory.ts";
+import type { LiveQueriesConfig } from "../config.ts";
+import { errorOf, type LiveFailure } from "../protocol.ts";
 
 export type ToRun =
   | { readonly kind: "open"; readonly path: string }

@@ -3,8 +3,8 @@
  * process takes a tenth of a second, so a process is kept for `processIdleMs` after its run. The last idle process is
  * kept for as long as `needsStandby` returns true.
  */
-import type { LiveQueriesConfig } from "../config.js";
-import { RunProcess } from "./run-process.js";
+import type { LiveQueriesConfig } from "../config.ts";
+import { RunProcess } from "./run-process.ts";
 
 export class RunProcesses {
   readonly #databasePath: string;

@@ -5,10 +5,10 @@
  */
 import { must } from "@patina/base";
 import { becomeExpendable } from "@patina/system";
-import { type RunRequest, WholeRuns } from "../../engine/whole-runs.js";
-import { openMapped } from "../../readers/mapped-database.js";
-import { failureOf } from "../protocol.js";
-import type { FromRun, ToRun } from "./run-process.js";
+import { type RunRequest, WholeRuns } from "../../engine/whole-runs.ts";
+import { openMapped } from "../../readers/mapped-database.ts";
+import { failureOf } from "../protocol.ts";
+import type { FromRun, ToRun } from "./run-process.ts";
 
 let runs: WholeRuns | undefined;
 

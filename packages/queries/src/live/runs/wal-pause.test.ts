@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { WalPause } from "./wal-pause.js";
+import { WalPause } from "./wal-pause.ts";
 
 test("a pause ends when the log is short again, or when its time is up", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-wal-pause-"));

@@ -6,7 +6,7 @@
 import { statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import type { LiveQueriesConfig } from "../config.js";
+import type { LiveQueriesConfig } from "../config.ts";
 
 const POLL_EVERY_MS = 50;
 /**

@@ -1,6 +1,6 @@
 /** How the output of the scripts is read. `fleet-upgrade.proof.test.ts` runs the scripts themselves. */
 import { expect, test } from "vitest";
-import { hostStateIn, rejectionsIn } from "./host-scripts.js";
+import { hostStateIn, rejectionsIn } from "./host-scripts.ts";
 
 const INSPECTED = `Welcome to this host
 status=installed

@@ -11,9 +11,9 @@ import {
   receiveScript,
   temporaryDirScript,
   versionOf,
-} from "../debian-package.js";
-import { quoted, type Step } from "../ssh.js";
-import type { HostState, Role, UnitState } from "./plan.js";
+} from "../debian-package.ts";
+import { quoted, type Step } from "../ssh.ts";
+import type { HostState, Role, UnitState } from "./plan.ts";
 
 const HOME = "/usr/lib/patina";
 const SHORT_STEP_MS = 60_000;

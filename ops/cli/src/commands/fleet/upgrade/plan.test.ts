@@ -12,7 +12,7 @@ import {
   packageOf,
   RUNNING,
   STOPPED,
-} from "../../../testing/upgrade-states.js";
+} from "../../../testing/upgrade-states.ts";
 import {
   type Agent,
   directionOf,
@@ -24,7 +24,7 @@ import {
   turnsFor,
   whyRelapsed,
   whyUnready,
-} from "./plan.js";
+} from "./plan.ts";
 
 const ALL = "install the package, restart the agent, restart the registrar";
 const YOUNG = { ...RUNNING, process: { isOfInstalledPackage: true, ageMs: 900 } };

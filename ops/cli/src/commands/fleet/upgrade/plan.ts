@@ -5,7 +5,7 @@
  */
 import { isAtLeast } from "@patina/health";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import type { PackageIdentity } from "../debian-package.js";
+import type { PackageIdentity } from "../debian-package.ts";
 
 /**
  * A process must have run this long to count as ready. That exposes a crash soon after the start, and outlasts the

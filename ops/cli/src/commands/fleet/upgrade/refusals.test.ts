@@ -1,8 +1,8 @@
 /** What keeps an upgrade or a downgrade from going on. */
 import { AppError, must } from "@patina/base";
 import { expect, test } from "vitest";
-import { agentOf, clustersOf, CRASHING, DISABLED, NEW, OLD, packageOf } from "../../../testing/upgrade-states.js";
-import { type Agent, type Member, turnsFor } from "./plan.js";
+import { agentOf, clustersOf, CRASHING, DISABLED, NEW, OLD, packageOf } from "../../../testing/upgrade-states.ts";
+import { type Agent, type Member, turnsFor } from "./plan.ts";
 import {
   areNeighbours,
   combined,
@@ -12,7 +12,7 @@ import {
   rejectedSettings,
   skippedRelease,
   unfinishedRestore,
-} from "./refusals.js";
+} from "./refusals.ts";
 
 test.each([
   ["0.6.0", "0.6.9", true],

@@ -1,8 +1,8 @@
 /** Decides when `patina fleet upgrade` must not go on. Each function returns the error to throw, or undefined. */
 import { AppError } from "@patina/base";
 import { FIRST_WITH_LOCAL_APPS, isAtLeast, localAppsCommand, shortList } from "@patina/health";
-import type { PackageIdentity } from "../debian-package.js";
-import { type Agent, type ClusterState, isReady, mayBeServing, peersOf, type Turn, versionsOf } from "./plan.js";
+import type { PackageIdentity } from "../debian-package.ts";
+import { type Agent, type ClusterState, isReady, mayBeServing, peersOf, type Turn, versionsOf } from "./plan.ts";
 
 /** Something in a host's configuration that the package's own programs reject. */
 export interface Rejection {

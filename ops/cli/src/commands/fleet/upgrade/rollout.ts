@@ -7,11 +7,11 @@ import { API } from "@patina/contract";
 import { mapLimited } from "@patina/operator";
 import type { FleetHost } from "@patina/provisioning";
 import { monotonicMs } from "@patina/system";
-import { pc } from "../../../colours.js";
-import { note } from "../../../output.js";
-import { installStep } from "../debian-package.js";
-import { runOverSsh, type Step } from "../ssh.js";
-import { logStep, PACKAGE_STEP_MS, restartStep, serviceOf } from "./host-scripts.js";
+import { pc } from "../../../colours.ts";
+import { note } from "../../../output.ts";
+import { installStep } from "../debian-package.ts";
+import { runOverSsh, type Step } from "../ssh.ts";
+import { logStep, PACKAGE_STEP_MS, restartStep, serviceOf } from "./host-scripts.ts";
 import {
   type Agent,
   type Direction,
@@ -24,9 +24,9 @@ import {
   whyRelapsed,
   whyUnready,
   workFor,
-} from "./plan.js";
-import { failedCheckpoint, lastHealthyAgent, unfinishedRestore } from "./refusals.js";
-import { type Cluster, CONNECTIONS_MAX, observeAgent, observeCluster, type Site } from "./survey.js";
+} from "./plan.ts";
+import { failedCheckpoint, lastHealthyAgent, unfinishedRestore } from "./refusals.ts";
+import { type Cluster, CONNECTIONS_MAX, observeAgent, observeCluster, type Site } from "./survey.ts";
 
 /** Each look at a starting unit is an SSH login. */
 const LOOK_EVERY_MS = 2000;

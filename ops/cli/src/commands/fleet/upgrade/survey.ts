@@ -8,17 +8,17 @@ import { API } from "@patina/contract";
 import { WORKER_SOURCES } from "@patina/endpoints";
 import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER, mapLimited, rememberClusterOfUrl } from "@patina/operator";
 import { apiOf, type FleetHost } from "@patina/provisioning";
-import { findCluster } from "../../../contexts/discover-cluster.js";
-import { note } from "../../../output.js";
-import { localAppsAt } from "../../../steps/local-app-losses.js";
-import { WorkerHostIndex } from "../../../steps/worker-host-index.js";
-import { probeAgentState } from "../../status/agents.js";
-import { gatherClusterStatus } from "../../status/cluster.js";
-import type { DebianPackage } from "../debian-package.js";
-import { readOverSsh } from "../ssh.js";
-import { hostStateIn, inspectStep, rejectionsIn, trialStep } from "./host-scripts.js";
-import { type Agent, type ClusterState, isReady, type Member, type Turn } from "./plan.js";
-import { knowsLocalApps, type Rejection } from "./refusals.js";
+import { findCluster } from "../../../contexts/discover-cluster.ts";
+import { note } from "../../../output.ts";
+import { localAppsAt } from "../../../steps/local-app-losses.ts";
+import { WorkerHostIndex } from "../../../steps/worker-host-index.ts";
+import { probeAgentState } from "../../status/agents.ts";
+import { gatherClusterStatus } from "../../status/cluster.ts";
+import type { DebianPackage } from "../debian-package.ts";
+import { readOverSsh } from "../ssh.ts";
+import { hostStateIn, inspectStep, rejectionsIn, trialStep } from "./host-scripts.ts";
+import { type Agent, type ClusterState, isReady, type Member, type Turn } from "./plan.ts";
+import { knowsLocalApps, type Rejection } from "./refusals.ts";
 
 const TIMEOUT_MS = 3000;
 /** By default, a jump host's sshd begins to drop connections when ten are logging in. */

@@ -12,20 +12,20 @@ import { isAtLeast, shellWord, shortList } from "@patina/health";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { FleetDir, type FleetHost } from "@patina/provisioning";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { pc } from "../../../colours.js";
+import { pc } from "../../../colours.ts";
 import {
   confirmOrReportDryRun,
   type DestructiveFlags,
   withDestructiveOptions,
-} from "../../../operations/destructive.js";
-import { setInterruptMessage } from "../../../operations/interruption.js";
-import { CommandAuditEvent } from "../../../operations/operation.js";
-import { setTargetFleet } from "../../../operations/target-fleet.js";
-import { userName, withDir } from "../../../options/dir-option.js";
-import { collect, parseDurationOption } from "../../../options/options.js";
-import { outputOption } from "../../../options/output-option.js";
-import { counted, note, type OutputFormat, print, renderTable } from "../../../output.js";
-import { readPatinaPackage } from "../debian-package.js";
+} from "../../../operations/destructive.ts";
+import { setInterruptMessage } from "../../../operations/interruption.ts";
+import { CommandAuditEvent } from "../../../operations/operation.ts";
+import { setTargetFleet } from "../../../operations/target-fleet.ts";
+import { userName, withDir } from "../../../options/dir-option.ts";
+import { collect, parseDurationOption } from "../../../options/options.ts";
+import { outputOption } from "../../../options/output-option.ts";
+import { counted, note, type OutputFormat, print, renderTable } from "../../../output.ts";
+import { readPatinaPackage } from "../debian-package.ts";
 import {
   type Direction,
   directionOf,
@@ -35,7 +35,7 @@ import {
   turnLines,
   turnsFor,
   versionsOf,
-} from "./plan.js";
+} from "./plan.ts";
 import {
   combined,
   ignoredLocalApps,
@@ -44,7 +44,7 @@ import {
   rejectedSettings,
   skippedRelease,
   unfinishedRestore,
-} from "./refusals.js";
+} from "./refusals.ts";
 import {
   type CheckpointOutcome,
   findRelapse,
@@ -52,8 +52,8 @@ import {
   takeCheckpoint,
   takeTurn,
   whyNoCheckpoint,
-} from "./rollout.js";
-import { type Cluster, findLocalApps, findRejections, type Site, type Survey, surveyFleet } from "./survey.js";
+} from "./rollout.ts";
+import { type Cluster, findLocalApps, findRejections, type Site, type Survey, surveyFleet } from "./survey.ts";
 
 const WAIT_MS = 300_000;
 /** Earlier agents reject the event `upgrade`. */

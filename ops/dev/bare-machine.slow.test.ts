@@ -78,13 +78,13 @@ test("tests with a missing program are skipped, and the summary names every miss
 }, 600_000);
 
 test("a benchmark prints only JSON", async () => {
-  const { code, out, err } = await run(["ops/bench/dist/main.js", "opening", "--quick", "-o", "json"]);
+  const { code, out, err } = await run(["ops/bench/src/main.ts", "opening", "--quick", "-o", "json"]);
   expect({ code, err }).toEqual({ code: 0, err: "" });
   for (const line of out.trimEnd().split("\n")) expect(JSON.parse(line)).toMatchObject({ suite: "opening" });
 });
 
 test("a scenario names the programs that it lacks", async () => {
-  const { code, out } = await run(["ops/scenarios/dist/main.js", "crash"]);
+  const { code, out } = await run(["ops/scenarios/src/main.ts", "crash"]);
   expect(out).toMatch(/^crash: skipped: not installed: .*\bnft\b/);
   expect(code).toBe(0);
 });

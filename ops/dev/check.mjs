@@ -7,6 +7,15 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
+/** Each of these has its own globals. Pure code has none of Node's, and the page and the client have a browser's. */
+const PROJECTS = {
+  types: ".",
+  "pure types": "ops/dev/tsconfig.pure.json",
+  "page types": "packages/features/src/page/browser",
+  client: "packages/client",
+  scripts: "ops/dev/tsconfig.scripts.json",
+};
+
 const CHECKS = [
   {
     name: "format",
@@ -23,21 +32,11 @@ const CHECKS = [
     fix: "delete what is listed, or use it",
     command: ["knip/bin/knip.js", "--config", "ops/dev/knip.json", "--no-progress", "--no-config-hints"],
   },
-  {
-    name: "test types",
-    fix: "npx tsc -p ops/dev/tsconfig.tests.json",
-    command: ["typescript/bin/tsc", "-p", "ops/dev/tsconfig.tests.json", "--pretty", "false"],
-  },
-  {
-    name: "scripts",
-    fix: "npx tsc -p ops/dev/tsconfig.scripts.json",
-    command: ["typescript/bin/tsc", "-p", "ops/dev/tsconfig.scripts.json", "--pretty", "false"],
-  },
-  {
-    name: "page types",
-    fix: "npx tsc -p packages/features/src/page/browser",
-    command: ["typescript/bin/tsc", "-p", "packages/features/src/page/browser", "--pretty", "false"],
-  },
+  ...Object.entries(PROJECTS).map(([name, project]) => ({
+    name,
+    fix: `npx tsc -p ${project} --noEmit`,
+    command: ["typescript/bin/tsc", "-p", project, "--noEmit", "--pretty", "false"],
+  })),
 ];
 
 async function runCheck({ name, fix, command: [tool, ...args] }) {

@@ -2,20 +2,17 @@
  * Prepares a checkout. Every npm script starts with this, so `git pull && npm start` is enough. Each necessary step prints one
  * line on stderr.
  *
- *   ready.mjs run    the programs only: no test tools are installed, and no types are checked
+ *   ready.mjs run    the programs only: no test tools are installed
  *   ready.mjs pack   the files of the npm package; npm calls this after its own install, also from a git URL
  *   ready.mjs        everything, for tests, simulations and benchmarks
  */
-import { join } from "node:path";
 import { isStale } from "./build/bundle.mjs";
 import { leaveGlobalInstall } from "./build/global-install.mjs";
 import { install, isInstalled } from "./build/install.mjs";
-import { removeStaleTypes } from "./build/stale-types.mjs";
 import { root, step } from "./build/step.mjs";
 import { takeTurn } from "./build/turn.mjs";
 
 const [purpose = "develop"] = process.argv.slice(2);
-const TSC = [process.execPath, "node_modules/typescript/bin/tsc", "-b", "--pretty", "false"];
 const FIX = "Fix the errors above and run it again.";
 
 const NODE_MIN = 26;
@@ -30,7 +27,4 @@ const withTools = purpose !== "run";
 // An install by npm itself must not start another. Only a global one, and `npm pack` in a fresh clone, arrive here without dependencies.
 const mayInstall = purpose !== "pack" || leaveGlobalInstall(root) || process.env["npm_command"] === "pack";
 if (mayInstall && !isInstalled({ withTools })) await install({ withTools });
-if (purpose === "develop") await step("build", TSC, FIX, { isQuietIfQuick: true });
-if (purpose === "pack" && isInstalled({ withTools })) await step("client's types", [...TSC, "packages/client"], FIX);
-if (withTools) removeStaleTypes(join(root, "packages/client"));
 if (isStale()) await step("bundle", [process.execPath, "ops/dev/build/bundle.mjs"], FIX);

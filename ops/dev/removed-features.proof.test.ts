@@ -18,7 +18,6 @@ test.for([FEATURES.slice(0, HALF), FEATURES.slice(HALF)].map((removed) => ({ rem
   async ({ removed }) => {
     const home = copyCheckout(ROOT);
     onTestFinished(() => rmSync(home, { recursive: true, force: true }));
-    rmSync(join(home, "packages/features/dist"), { recursive: true });
     for (const feature of removed) rmSync(join(home, "packages/features/src", feature), { recursive: true });
     for (const tier of ["regional", "global"]) {
       const list = join(home, tier, "src/features.ts");

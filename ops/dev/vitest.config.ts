@@ -15,8 +15,8 @@ const files = (onlyFile === undefined ? testFilesIn(root) : [onlyFile]).filter((
 );
 
 const COMMON: ProjectConfig = {
-  // Built files are not transformed, because simulations would be a sixth slower.
-  server: { deps: { external: [/\/dist\//] } },
+  // Node loads everything but the test files itself, because transformed simulations would be a sixth slower.
+  server: { deps: { external: [/(?<!\.test)\.ts$/] } },
   // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
   // time.
   execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],

@@ -1,4 +1,4 @@
-/** Runs the built program like a user, and checks its output and its refusals. */
+/** Runs the program like a user, and checks its output and its refusals. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("./main.ts", import.meta.url));
 
 type Printed = Record<string, unknown> & {
   name: string;

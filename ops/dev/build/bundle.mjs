@@ -2,7 +2,8 @@
  * Combines each program's source with everything it loads into a few files in `bundle/`. An agent has 500 modules, and loading
  * them one by one takes half of its start. No types are checked, and nothing is minified, so stack traces stay readable.
  */
-import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { describeLibraries } from "./libraries.mjs";
@@ -37,6 +38,8 @@ const COMMAND_GROUPS = [
   { name: "fleet-client", test: /commands\/status\/status\.ts$/ },
   { name: "fleet-dir", test: /hosts\/fleet-dir\.ts$/ },
 ];
+const WORKER_URL = /new URL\(\s*"\.\/([^"]+\.worker)\.ts",\s*import\.meta\.url/g;
+const TSC = join(root, "node_modules/typescript/bin/tsc");
 /** The web page includes these. */
 const MANUAL = ["ops/guide", "ops/runbooks"];
 /** Gets the notices and the list of the libraries. */
@@ -77,7 +80,7 @@ async function bundle() {
   const filesOf = async (name, source) => {
     if (built.has(source)) return built.get(source);
     const workers = new Map();
-    const plugins = [fromSource(), findWorkers(workers), noteModules(modules)];
+    const plugins = [findWorkers(workers), noteModules(modules)];
     const input = { [name]: source };
     const layout = source.endsWith(COMMAND_ENTRY) ? { ...OUTPUT, codeSplitting: { groups: COMMAND_GROUPS } } : OUTPUT;
     const { output } = await build({ ...shared, input, output: layout, platform: "node", plugins, write: false });
@@ -88,25 +91,19 @@ async function bundle() {
   for (const [workspace, name] of Object.entries(ENTRIES)) {
     replaceFiles(join(root, workspace, "bundle"), await filesOf(name, join(root, workspace, `src/${name}.ts`)));
   }
+  // The programs run without the client's declarations, and `npm start` installs no compiler.
+  if (existsSync(TSC))
+    execFileSync(process.execPath, [TSC, "-p", "packages/client", "--noCheck"], { cwd: root, stdio: "inherit" });
   // A folder with further files to build, such as the web page, brings its own script.
   for (const script of sourcePaths().filter((path) => path.endsWith("/bundle.mjs"))) {
     const { bundleFiles } = await import(pathToFileURL(script).href);
-    const plugins = [fromSource(), noteModules(modules)];
+    const plugins = [noteModules(modules)];
     const copied = await bundleFiles(root, async (options) => build({ ...shared, plugins, ...options }));
     for (const path of copied) modules.add(path);
   }
   replaceFiles(LIBRARIES, describeLibraries(modules));
   writeFileSync(STAMP, "");
   utimesSync(STAMP, began, began);
-}
-
-/** Resolves Patina's packages to their source, where their manifests name compiled files. */
-function fromSource() {
-  const handler = (name) => {
-    const compiled = fileURLToPath(import.meta.resolve(name));
-    return realpathSync(compiled.replace(/^(.*)\/dist\/(.*)\.js$/, "$1/src/$2.ts"));
-  };
-  return { name: "from-source", resolveId: { filter: { id: /^@patina\// }, handler } };
 }
 
 function noteModules(paths) {
@@ -116,14 +113,15 @@ function noteModules(paths) {
   return { name: "note-modules", generateBundle };
 }
 
-/** Threads and child processes are started by `new URL("./NAME.worker.js", import.meta.url)`, so the bundle has each at that name. */
+/** Threads and child processes are started by `new URL("./NAME.worker.ts", import.meta.url)`. The bundle has each as `NAME.worker.js`. */
 function findWorkers(sources) {
   function transform(code, starter) {
-    for (const [, name] of code.matchAll(/new URL\(\s*"\.\/([^"]+\.worker)\.js",\s*import\.meta\.url/g)) {
+    for (const [, name] of code.matchAll(WORKER_URL)) {
       const source = join(dirname(starter), `${name}.ts`);
       if ((sources.get(name) ?? source) !== source) this.error(`${source} and ${sources.get(name)} have the same name`);
       sources.set(name, source);
     }
+    return code.replaceAll(WORKER_URL, 'new URL("./$1.js", import.meta.url');
   }
   function generateBundle(_options, files) {
     // A program may import a package without the part that starts a worker.
@@ -132,7 +130,7 @@ function findWorkers(sources) {
   }
   return {
     name: "find-workers",
-    transform: { filter: { id: /\.ts$/, code: ".worker.js" }, handler: transform },
+    transform: { filter: { id: /\.ts$/, code: ".worker.ts" }, handler: transform },
     generateBundle,
   };
 }

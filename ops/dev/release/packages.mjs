@@ -33,8 +33,6 @@ export function packArchive(packed, node, dir) {
 export function packClient(dir) {
   const client = join(root, "packages/client");
   cpSync(join(client, "bundle"), dir, { recursive: true });
-  for (const name of readdirSync(join(client, "dist")).filter((it) => /^[^.]+\.d\.ts$/.test(it)))
-    cpSync(join(client, "dist", name), join(dir, name));
   cpSync(join(client, "README.md"), join(dir, "README.md"));
   cpSync(join(root, "LICENSE"), join(dir, "LICENSE"));
   const { license } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));

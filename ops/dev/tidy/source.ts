@@ -22,7 +22,7 @@ export interface Finding {
 export type Rule = (source: Source) => Finding[];
 
 const HOUSES = ["packages", "regional", "global", "ops"];
-const SKIPPED = new Set(["node_modules", "dist"]);
+const SKIPPED = new Set(["node_modules", "bundle"]);
 
 export function parse(path: string, text: string): Source {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2025, true);

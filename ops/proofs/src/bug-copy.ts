@@ -4,7 +4,6 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { transformSync } from "rolldown/utils";
 import { copyCheckout } from "./copy-checkout.ts";
 import { runnerNameOf } from "./lock.ts";
 import { type PlantedBug, withBug } from "./planted-bug.ts";
@@ -26,7 +25,7 @@ export class BugCopy {
 
   /** Removes the previous bug, and plants this one if there is one. */
   async plant(bug: PlantedBug | undefined): Promise<void> {
-    if (this.#planted !== undefined) this.#write(this.#planted.file, this.#planted.original);
+    if (this.#planted !== undefined) writeFileSync(join(this.dir, this.#planted.file), this.#planted.original);
     this.#planted = undefined;
     const needsBundles = bug !== undefined && WITH_AGENTS.test(bug.test);
     if (this.#isBugBundled && !needsBundles) await this.#bundle();
@@ -34,7 +33,7 @@ export class BugCopy {
     if (bug === undefined) return;
     const original = readFileSync(join(this.dir, bug.file), "utf8");
     this.#planted = { file: bug.file, original };
-    this.#write(bug.file, withBug(original, bug));
+    writeFileSync(join(this.dir, bug.file), withBug(original, bug));
     if (needsBundles) await this.#bundle();
   }
 
@@ -44,17 +43,5 @@ export class BugCopy {
 
   async #bundle(): Promise<void> {
     await promisify(execFile)(process.execPath, ["ops/dev/build/bundle.mjs"], { cwd: this.dir });
-  }
-
-  /** Child processes and other packages run the compiled file, so that is written too. */
-  #write(file: string, source: string): void {
-    writeFileSync(join(this.dir, file), source);
-    if (!file.endsWith(".ts")) return;
-    const { code, errors } = transformSync(file, source, {
-      tsconfig: false,
-      typescript: { onlyRemoveTypeImports: true },
-    });
-    if (errors.length > 0) throw new Error(`${file} does not compile with the bug`, { cause: errors[0] });
-    writeFileSync(join(this.dir, file.replace("/src/", "/dist/").replace(/\.ts$/, ".js")), code);
   }
 }

@@ -67,7 +67,7 @@ class Repository {
 
   start(...args: string[]) {
     const options = { cwd: this.dir, env: { PATH: process.env["PATH"] } };
-    const child = spawn(process.execPath, [join(ROOT, "ops/proofs/dist/main.js"), ...args], options);
+    const child = spawn(process.execPath, [join(ROOT, "ops/proofs/src/main.ts"), ...args], options);
     const ended = Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
     return { child, ended: ended.then(([out, err]) => ({ status: child.exitCode, out: out + err })) };
   }
@@ -169,9 +169,8 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     const bug = { file, from: "1 + 2", test: checker };
     const files = {
       [file]: "export const sum: number = 1 + 2;",
-      "packages/a/dist/sum.js": "export const sum = 1 + 2;",
       "ops/sum.sh": "echo $((1 + 2))",
-      [checker]: `import { sum } from "../dist/sum.js"; test("adds", () => expect(sum).toBe(3));
+      [checker]: `import { sum } from "./sum.ts"; test("adds", () => expect(sum).toBe(3));
         test("has a script", () => expect(fs.readFileSync("ops/sum.sh", "utf8")).toContain("+"));`,
     };
     const repository = new Repository(files, [

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Entry } from "./entries.ts";
 import type { TestReport } from "./verdicts.ts";
 
-const SUPERVISOR = fileURLToPath(new URL("../dist/supervisor.worker.js", import.meta.url));
+const SUPERVISOR = fileURLToPath(new URL("./supervisor.worker.ts", import.meta.url));
 const VITEST = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts"];
 /** Patina's other variables can change what a test checks, and a recorded result must always mean the same. */
 const PASSED_ON = ["PATINA_KEEP", "PATINA_SCREENSHOTS"];

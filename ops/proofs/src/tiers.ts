@@ -18,7 +18,7 @@ export const TRAITS = [
 export type Trait = (typeof TRAITS)[number];
 
 const HOMES = ["packages", "regional", "global", "ops"];
-const GENERATED = ["dist", "bundle", "node_modules"];
+const GENERATED = ["bundle", "node_modules"];
 
 /** The words between a test file's own name and `.test.ts`. */
 export function suffixesOf(path: string): string[] {

@@ -17,7 +17,7 @@ import type { Scenario } from "./scenario.ts";
 import { runSingleFaults } from "./single-faults/command.ts";
 import { YEAR_COMMAND } from "./year/command.ts";
 
-const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
+const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.ts", import.meta.url));
 const INTERRUPTED = 130;
 const USAGE = "usage: npm run scenarios -- [NAME…] [--list] [--seed N] [--short] [--members N] [--keep]\n";
 const NAMES = [...SCENARIOS.map(({ id }) => id), ...REAL_SCENARIOS.map(({ name }) => name)];

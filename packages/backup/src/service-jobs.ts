@@ -20,7 +20,7 @@ export class BackupJobs {
   readonly #context: BackupContext;
   readonly #drillRunner: DrillRunner;
   readonly #baseProcess = new OneShotProcess<BaseRequest>(
-    new URL("./taking/base.worker.js", import.meta.url),
+    new URL("./taking/base.worker.ts", import.meta.url),
     "taking a base",
   );
 

@@ -137,9 +137,8 @@ async function killedWriter(root: string, delayMs: number): Promise<void> {
   expect(signal).toBe("SIGKILL");
 }
 
-/** Uses the built package, since the child process runs no TypeScript. */
 function moduleUrl(): string {
-  return pathToFileURL(join(import.meta.dirname, "../dist/file/file-object-store.js")).href;
+  return pathToFileURL(join(import.meta.dirname, "./file/file-object-store.ts")).href;
 }
 
 test("a file store deletes abandoned files in `.tmp` after a day, and keeps those being written", async () => {

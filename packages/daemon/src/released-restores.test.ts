@@ -13,10 +13,7 @@ import { newDbId } from "@patina/system";
 import { Hono } from "hono";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { agentConfigSchema } from "./config/config.ts";
-import type * as Built from "./daemon.ts";
-
-/** The built file, since it starts threads and processes from built files. */
-const { Daemon } = (await import(new URL("../dist/daemon.js", import.meta.url).href)) as typeof Built;
+import { Daemon } from "./daemon.ts";
 
 /** File contents by path, compressed with gzip, and in base64. */
 type Files = Readonly<Record<string, string>>;
@@ -44,7 +41,7 @@ function unpack(files: Files): string {
   return join(dir, "node");
 }
 
-async function startIn(nodeDir: string): Promise<Built.Daemon> {
+async function startIn(nodeDir: string): Promise<Daemon> {
   const port = await freePorts(2);
   const config = agentConfigSchema.parse({
     node_dir: nodeDir,

@@ -1,4 +1,4 @@
-/** Where a process writes its log, and what happens if it cannot. These tests run the built file. */
+/** Where a process writes its log, and what happens if it cannot. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -9,7 +9,7 @@ import { needsLinux } from "@patina/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 
 function program(code: string): string[] {
-  const start = `const log = (await import("${new URL("../dist/log.js", import.meta.url).href}")).createLogger("info", "a");`;
+  const start = `const log = (await import("${new URL("./log.ts", import.meta.url).href}")).createLogger("info", "a");`;
   return ["--input-type=module", "-e", start + code];
 }
 

@@ -80,7 +80,7 @@ function httpAsker({ url, paths }: NonNullable<Questions["http"]>): (plannedMs: 
 }
 
 function atRate(perSecond: number, ask: (plannedMs: number) => void): Worker {
-  return new Worker(new URL("./metronome.worker.js", import.meta.url), { workerData: perSecond }).on("message", ask);
+  return new Worker(new URL("./metronome.worker.ts", import.meta.url), { workerData: perSecond }).on("message", ask);
 }
 
 const metronomes = [

@@ -20,7 +20,7 @@ export type Pace = Pick<Questions, "dnsPerSecond" | "warmUpMs">;
 export type Latencies = Record<"dns" | "http", number[]>;
 
 export async function askedWhile(questions: Questions, during: () => Promise<unknown>): Promise<Latencies> {
-  const child = fork(new URL("./steady-questions.child.js", import.meta.url), { serialization: "advanced" });
+  const child = fork(new URL("./steady-questions.child.ts", import.meta.url), { serialization: "advanced" });
   const ended = once(child, "exit").then(() => Promise.reject(new Error("the asking process has ended")));
   const next = async (): Promise<unknown> => (await Promise.race([once(child, "message"), ended]))[0];
   try {

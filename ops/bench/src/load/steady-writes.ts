@@ -10,7 +10,7 @@ export interface SteadyOrder {
 
 /** Returns how long each write took while `during` ran, in ms. Throws if a write or `during` fails. */
 export async function latenciesWhile(order: SteadyOrder, during: () => Promise<unknown>): Promise<readonly number[]> {
-  const worker = new Worker(new URL("./steady-writes.worker.js", import.meta.url), { workerData: order });
+  const worker = new Worker(new URL("./steady-writes.worker.ts", import.meta.url), { workerData: order });
   try {
     const failed = once(worker, "message") as Promise<[readonly number[]]>;
     await Promise.race([during(), failed]);

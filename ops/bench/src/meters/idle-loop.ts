@@ -11,7 +11,7 @@ export class IdleLoop {
   }
 
   static async start(): Promise<IdleLoop> {
-    const worker = new Worker(new URL("./idle-loop.worker.js", import.meta.url));
+    const worker = new Worker(new URL("./idle-loop.worker.ts", import.meta.url));
     await once(worker, "message");
     return new IdleLoop(worker);
   }

@@ -7,7 +7,7 @@ import { freePorts } from "@patina/security/testing";
 import type { Host, Service } from "@patina/testkit";
 import { retry, type Servers } from "./servers.ts";
 
-const CHILD = fileURLToPath(new URL("./bare-http.child.js", import.meta.url));
+const CHILD = fileURLToPath(new URL("./bare-http.child.ts", import.meta.url));
 
 export interface BareHttp {
   readonly pid: number;

@@ -18,7 +18,7 @@ afterAll(() => rmSync(dir, { recursive: true }));
  * end.
  */
 async function stopped(file: string, peer: string): Promise<string> {
-  const url = new URL(`../../dist/peers/${file}.js`, import.meta.url).href;
+  const url = new URL(`./${file}.ts`, import.meta.url).href;
   const script = `
     const { ${peer} } = await import("${url}");
     const peer = await ${peer}.start("${dir}", 400);

@@ -13,7 +13,7 @@ import { Arrivals } from "../meters/arrivals.ts";
 import { subscribe } from "../meters/subscription.ts";
 import { newCredentials } from "../peers/new-credentials.ts";
 
-const CHILD = fileURLToPath(new URL("./minimal-pipeline.child.js", import.meta.url));
+const CHILD = fileURLToPath(new URL("./minimal-pipeline.child.ts", import.meta.url));
 
 export interface PipelineOrder {
   readonly path: string;

@@ -16,7 +16,7 @@ const MACHINES_PER_APP = 100;
 const ROWS_PER_LOAD = 10_000;
 const BACK_WITHIN_MS = 600_000;
 const SAMPLE_EVERY_MS = 100;
-const BARE_RESTORE = fileURLToPath(new URL("../peers/bare-restore.child.js", import.meta.url));
+const BARE_RESTORE = fileURLToPath(new URL("../peers/bare-restore.child.ts", import.meta.url));
 
 export async function restoreSuite({ isQuick, dir, rng }: SuiteOptions): Promise<Figure[]> {
   const ceph = await startCephServer();

@@ -111,7 +111,7 @@ const CLIENTS: readonly { name: string; start: Start; knows: "addresses" | "port
 ];
 
 async function serveMachines(host: Host): Promise<void> {
-  const program = `const { serveBoth } = await import(${JSON.stringify(join(CHECKOUT, "ops/testkit/dist/tools/serve-both.js"))});
+  const program = `const { serveBoth } = await import(${JSON.stringify(join(CHECKOUT, "ops/testkit/src/tools/serve-both.ts"))});
     for (const port of [${[...PORTS, CANARY.port].join()}]) await serveBoth("0.0.0.0", port, () => "${host.name}:" + port);
     console.log("serving");`;
   const service = host.startService("machines", [process.execPath, "--input-type=module", "-e", program]);

@@ -32,7 +32,7 @@ const IN_A_ROW = 100;
 type Clients = Map<string, () => readonly string[]>;
 
 function serveMachines(host: Host): void {
-  const program = `const { serveBoth } = await import(${JSON.stringify(join(CHECKOUT, "ops/testkit/dist/tools/serve-both.js"))});
+  const program = `const { serveBoth } = await import(${JSON.stringify(join(CHECKOUT, "ops/testkit/src/tools/serve-both.ts"))});
     for (const port of [${PORTS.join()}]) await serveBoth("0.0.0.0", port, () => "${host.cluster}");`;
   host.startService("machines", [process.execPath, "--input-type=module", "-e", program]);
 }

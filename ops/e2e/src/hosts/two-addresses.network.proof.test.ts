@@ -18,7 +18,7 @@ const CLIENT = `const { connect } = await import(${JSON.stringify(join(CHECKOUT,
 const FRAMES = `import { once } from "node:events";
   import { connect } from "node:net";
   import { isMainThread } from "node:worker_threads";
-  import { serveRequests, serveOneRequest, OneShotProcess, RpcWorker } from ${JSON.stringify(join(CHECKOUT, "packages/system/dist/index.js"))};
+  import { serveRequests, serveOneRequest, OneShotProcess, RpcWorker } from ${JSON.stringify(join(CHECKOUT, "packages/system/src/index.ts"))};
   const dial = async (host) => void (await once(connect(8080, host), "connect"));
   if (!isMainThread) serveRequests(dial);
   else if (process.send) serveOneRequest(dial);

@@ -12,7 +12,7 @@ test(
   "its pods form a region, change their addresses, and restore it from S3",
   { ...skipBecause(WHY_NOT), timeout: 900_000 },
   async () => {
-    const program = join(CHECKOUT, "ops/scenarios/dist/chart/sandboxed.js");
+    const program = join(CHECKOUT, "ops/scenarios/src/chart/sandboxed.ts");
     expect(await runInSandbox(program, [], process.env["PATINA_KEEP"] === "1")).toBe(0);
   },
 );

@@ -1,6 +1,6 @@
 /** Compiles a user's program against the client as npm installs it: only the published files, apart from this repository's modules. */
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { CHECKOUT, outputOf, runCommand } from "@patina/testkit";
 
 const TSC = join(CHECKOUT, "node_modules/typescript/bin/tsc");
@@ -13,7 +13,7 @@ export async function compileWithClient(source: string, dir: string): Promise<st
   return join(dir, "program.mjs");
 }
 
-/** For JavaScript that imports the client's bundle, which has no types beside it. Throws the compiler's errors. */
+/** For JavaScript that imports the client's bundle by its path. Throws the compiler's errors. */
 export async function checkWithClient(sources: readonly string[], dir: string): Promise<string> {
   const texts = sources.map(
     (it) => [basename(it), readFileSync(it, "utf8").replace("../bundle/index.js", "patina")] as const,
@@ -34,11 +34,5 @@ async function compile(dir: string, texts: Readonly<Record<string, string>>, opt
 
 function publishedFiles(): string[] {
   const { files } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as { files: string[] };
-  const matching = (pattern: string): string[] => {
-    const [, ending] = pattern.split("*");
-    if (ending === undefined) return [pattern];
-    const names = readdirSync(join(CHECKOUT, dirname(pattern))).filter((name) => name.endsWith(ending));
-    return names.map((name) => join(dirname(pattern), name));
-  };
-  return ["package.json", ...files.filter((pattern) => pattern.startsWith("packages/")).flatMap(matching)];
+  return ["package.json", ...files.filter((pattern) => pattern.startsWith("packages/"))];
 }

@@ -5,7 +5,7 @@ import { playSeeds, type SeededCommand } from "../runner/command.ts";
 import { KINDS } from "./plan.ts";
 import type { RunOptions } from "./sandboxed.ts";
 
-const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
+const SANDBOXED = fileURLToPath(new URL("./sandboxed.ts", import.meta.url));
 const MINUTES_MAX = 24 * 60;
 
 export const FAULTS_COMMAND: SeededCommand<{ readonly durationMs: number }> = {

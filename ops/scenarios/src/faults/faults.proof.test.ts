@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { needsRealNetwork, runCommand } from "@patina/testkit";
 import { describe, expect, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 
 const faults = async (...args: string[]) => runCommand(process.execPath, [MAIN, "faults", ...args]);
 

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { needsRealNetwork, runCommand } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 
 const play = async (...args: string[]) => runCommand(process.execPath, [MAIN, ...args]);
 

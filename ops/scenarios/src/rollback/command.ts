@@ -6,7 +6,7 @@ import { buildRelease, LAST_RELEASE, needsRealNetwork, needsRelease, runInSandbo
 import type { RollbackOrder } from "./play.ts";
 import { POSITIONS, TROUBLE_NAMES, type TroubleOrder } from "./troubles.ts";
 
-const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
+const SANDBOXED = fileURLToPath(new URL("./sandboxed.ts", import.meta.url));
 const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased]
                                      [--trouble NAME [--position NAME]] [--release last] [--keep]
 

@@ -4,7 +4,7 @@ import { thisPartOf } from "@patina/base/testing";
 import { needsRealNetwork, runCommand } from "@patina/testkit";
 import { expect, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 const OPTIONS = { ...needsRealNetwork("haproxy", "minio"), timeout: 1_200_000 };
 
 interface Proof {

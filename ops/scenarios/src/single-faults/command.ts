@@ -12,7 +12,7 @@ import { FLEETS, LAYOUTS } from "./layouts.ts";
 import type { TableOrder } from "./play.ts";
 import { markdownOf } from "./table.ts";
 
-const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
+const SANDBOXED = fileURLToPath(new URL("./sandboxed.ts", import.meta.url));
 const RELEASES = ["current", "last", "mixed"] as const;
 const USAGE = `usage: npm run scenarios -- single-faults [--fleet NAME] [--only NAME,…] [--list]
                                           [--release last|mixed] [-o json] [--out FILE] [--keep]

@@ -5,7 +5,7 @@ import { needsRealNetwork, runCommand, STRACE } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { FIRST_STEPS_CASES } from "./cases.ts";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 const NEEDED = needsRealNetwork("haproxy", "ss", STRACE);
 const NAMES = FIRST_STEPS_CASES.filter(({ mustMeetGoal }) => mustMeetGoal === true).map(({ name }) => name);
 

@@ -11,7 +11,7 @@ import { type Caller, CLIENTS, type Run } from "./judge.ts";
 import { type Layout, LAYOUTS } from "./layouts.ts";
 import { Traffic } from "./traffic.ts";
 
-const PROGRAM = fileURLToPath(new URL("./host/program.js", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("./host/program.ts", import.meta.url));
 const HAPROXY_RESOLVERS = 2;
 const EXAMPLE_PORT = 8004;
 

@@ -5,7 +5,7 @@ import { LAST_RELEASE, needsRealNetwork, needsRelease, runCommand, STRACE } from
 import { expect, test } from "vitest";
 import { CASES } from "./cases.ts";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 const NEEDED = needsAll(needsRealNetwork("haproxy", "ss", STRACE), needsRelease(LAST_RELEASE));
 const NAMES = thisPartOf(CASES).map(({ name }) => name);
 

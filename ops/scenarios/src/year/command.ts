@@ -10,7 +10,7 @@ import { copyPackage, installPackage } from "./package.ts";
 import { type Episode, OPERATIONS, planShortYear, planYear } from "./plan.ts";
 import type { YearOrder } from "./year.ts";
 
-const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
+const SANDBOXED = fileURLToPath(new URL("./sandboxed.ts", import.meta.url));
 
 export const YEAR_COMMAND: SeededCommand<{ readonly isShort: boolean; readonly installed: string | undefined }> = {
   name: "year",

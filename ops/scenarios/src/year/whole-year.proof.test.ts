@@ -4,7 +4,7 @@ import { needsAll, thisPartOf } from "@patina/base/testing";
 import { LAST_RELEASE, needsRealNetwork, needsRelease, runCommand, S3_PROGRAMS } from "@patina/testkit";
 import { expect, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 /** The command would also run without these, but it would then check less. */
 const NEEDED = needsAll(needsRealNetwork("haproxy", ...S3_PROGRAMS), needsRelease(LAST_RELEASE));
 

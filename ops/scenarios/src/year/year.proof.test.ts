@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { needsRealNetwork, runCommand, S3_PROGRAMS } from "@patina/testkit";
 import { expect, test } from "vitest";
 
-const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../main.ts", import.meta.url));
 
 /** Some planted bugs have to show in one episode. */
 const ONLY = process.env["PATINA_YEAR_ONLY"] ?? "";

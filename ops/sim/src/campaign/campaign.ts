@@ -28,7 +28,7 @@ export async function runSeeds(
 ): Promise<void> {
   const threads = Array.from({ length: Math.min(jobs, count) }, async (_, i) => {
     const workerData: Share = { what, from: from + i, end: from + count, step: jobs, isTwice };
-    const worker = new Worker(new URL("./seeds.worker.js", import.meta.url), { workerData });
+    const worker = new Worker(new URL("./seeds.worker.ts", import.meta.url), { workerData });
     worker.on("message", onResult);
     await once(worker, "exit"); // Rejects on `error`.
   });

@@ -169,8 +169,8 @@ test("an invalid history is refused", () => {
 test.each(sized(["pairs"], ["pairs", "putback", "latecomer"]))(
   "scope %s is explored completely without findings",
   async (scope) => {
-    const [fields, main] = ["readable-fields.js", "main.js"].map((name) =>
-      fileURLToPath(new URL(`../../dist/explore/${name}`, import.meta.url)),
+    const [fields, main] = ["readable-fields.ts", "main.ts"].map((name) =>
+      fileURLToPath(new URL(`./${name}`, import.meta.url)),
     );
     const child = spawn(process.execPath, ["--import", fields ?? "", main ?? "", scope], {
       stdio: ["ignore", "pipe", "inherit"],

@@ -28,7 +28,7 @@ function expectAlike([few = 0, many = 0]: readonly number[]): void {
 }
 
 test("a change takes the same work and the same bytes, with the comparisons beside it", async () => {
-  const program = join(import.meta.dirname, "../../dist/spread/many-origins.child.js");
+  const program = join(import.meta.dirname, "./many-origins.child.ts");
   const args = ["--max-optimized-bytecode-size=0", program];
   const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: dir });
   const results = JSON.parse(stdout) as Record<"blocks" | "bytes" | "reports" | "digests", number>[];

@@ -14,7 +14,7 @@ export interface CommandRequest {
   readonly env: Environment;
 }
 
-const PROGRAM = new URL("./command-thread.worker.js", import.meta.url);
+const PROGRAM = new URL("./command-thread.worker.ts", import.meta.url);
 
 export class CommandThread {
   readonly #exited = new AbortController();

@@ -6,7 +6,7 @@ import type { Environment } from "../processes/commands.ts";
 import { until } from "../until.ts";
 import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.ts";
 
-const PRELOAD = new URL("./preload.js", import.meta.url);
+const PRELOAD = new URL("./preload.ts", import.meta.url);
 /** By then every program has read a change. */
 const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 

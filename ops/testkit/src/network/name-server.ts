@@ -5,7 +5,7 @@ import { Service } from "../processes/service.ts";
 import { until } from "../until.ts";
 import type { Hub } from "./hub.ts";
 
-const PROGRAM = fileURLToPath(new URL("./name-server.child.js", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("./name-server.child.ts", import.meta.url));
 
 export class NameServer extends Service {
   constructor({ address, within }: Hub, dir: string) {

@@ -21,7 +21,7 @@ export class DrillRunner {
    * run.
    */
   readonly #location: StoreLocation;
-  readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling", {
+  readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.ts", import.meta.url), "drilling", {
     cleanUp: async () => removeLeftovers(this.#settings.nodeDir),
   });
 

@@ -10,7 +10,7 @@ export class DeltaThread {
   readonly #thread: RpcWorker<DeltaRequest>;
 
   constructor(path: string) {
-    this.#thread = new RpcWorker(new URL("./delta.worker.js", import.meta.url), { path }, "reading deltas");
+    this.#thread = new RpcWorker(new URL("./delta.worker.ts", import.meta.url), { path }, "reading deltas");
   }
 
   /** Writes the changes since a checkpoint to the new file `deltaPath`. `since` is that checkpoint's version vector. */

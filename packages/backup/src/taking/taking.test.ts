@@ -6,14 +6,10 @@ import type { RowWrite } from "@patina/base";
 import { type Level, type Manifest, MemoryObjectStore, readChain } from "@patina/checkpoint";
 import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
-import type * as Built from "./delta-thread.ts";
+import { DeltaThread } from "./delta-thread.ts";
 import { takeBase } from "./base.ts";
 import { Divergence } from "./divergence.ts";
 import { removeCheckpointTempFiles, CheckpointWriter } from "./taking.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const built = new URL("../../dist/taking/delta-thread.js", import.meta.url).href;
-const { DeltaThread } = (await import(built)) as typeof Built;
 
 test("an interrupted image is deleted with its journal, and the database is untouched", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-taking-"));

@@ -34,16 +34,11 @@ import { Upkeep } from "../schedule/upkeep.ts";
 import type { UpkeepOptions } from "../schedule/upkeep-options.ts";
 import { StoreClock } from "../store-clock.ts";
 import { takeBase } from "../taking/base.ts";
-import type * as Built from "../taking/delta-thread.ts";
+import { DeltaThread } from "../taking/delta-thread.ts";
 import { Divergence } from "../taking/divergence.ts";
 import { DueCheckpoints } from "../taking/due-checkpoints.ts";
 import { CheckpointWriter } from "../taking/taking.ts";
 import type { CheckpointWriterOptions } from "../taking/writer-options.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const { DeltaThread } = (await import(
-  new URL("../../dist/taking/delta-thread.js", import.meta.url).href
-)) as typeof Built;
 
 export const CLUSTER = "iad";
 export const MINUTE = 60_000;
@@ -175,7 +170,7 @@ export class Member {
   readonly #region: LoneRegion;
   readonly #objects: Opened;
   readonly database: ReplicatedDatabase;
-  readonly #deltas: Built.DeltaThread;
+  readonly #deltas: DeltaThread;
   readonly #taking: CheckpointWriter;
   readonly #writerOptions: (objects: ObjectStore, openForBase: () => Promise<ObjectStore>) => CheckpointWriterOptions;
   readonly #due: DueCheckpoints;

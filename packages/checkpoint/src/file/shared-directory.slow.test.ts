@@ -34,7 +34,7 @@ const SECOND: User = { uid: 61_002, groups: [GROUP], umask: 0o077 };
 const OPERATOR: User = { uid: 61_003, groups: [GROUP], umask: 0o000 };
 const STRANGER: User = { uid: 61_004, groups: [], umask: 0o077 };
 const ROOT: User = { uid: 0, groups: [], umask: 0o022 };
-const BUILT = new URL("../../dist/file/file-object-store.js", import.meta.url).href;
+const SOURCE = new URL("./file-object-store.ts", import.meta.url).href;
 
 let dir: string;
 let store: string;
@@ -55,7 +55,7 @@ function makeStore(uid: number, gid: number, mode: number): void {
 /** The value of an expression, or its error. The process loads the code as root, since the checkout may be closed to others. */
 async function as({ uid, groups, umask, path }: User, expression: string): Promise<unknown> {
   const script = `
-    const { FileObjectStore } = await import(${JSON.stringify(BUILT)});
+    const { FileObjectStore } = await import(${JSON.stringify(SOURCE)});
     process.setgroups(${JSON.stringify(groups)}); process.setgid(${uid}); process.setuid(${uid}); process.umask(${umask});
     const store = new FileObjectStore(${JSON.stringify(store)});
     const put = (key) => store.putIfAbsent(key, Buffer.from(key));

@@ -20,12 +20,12 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 const DAY = 86_400_000;
 const GOING = 4;
-const built = pathToFileURL(join(import.meta.dirname, "../../dist/index.js")).href;
+const source = pathToFileURL(join(import.meta.dirname, "../index.ts")).href;
 
 /** A process that kills itself during the given deletion. */
 const childKilledAt = (deletion: number, directory: string): string => `
-  import { prune } from ${JSON.stringify(built)};
-  import { FileObjectStore } from ${JSON.stringify(new URL("file/file-object-store.js", built))};
+  import { prune } from ${JSON.stringify(source)};
+  import { FileObjectStore } from ${JSON.stringify(new URL("file/file-object-store.ts", source))};
   const objects = new FileObjectStore(${JSON.stringify(directory)});
   const remove = objects.delete.bind(objects);
   let deletions = 0;

@@ -233,7 +233,7 @@ describe("replacing a data directory by its files to keep", () => {
  * package.
  */
 async function restoreKilledAt(step: number): Promise<boolean> {
-  const module = pathToFileURL(join(import.meta.dirname, "../../dist/index.js")).href;
+  const module = pathToFileURL(join(import.meta.dirname, "../index.ts")).href;
   const script = `
     const { openObjectStore, readChain, restoreDataDir } = await import(${JSON.stringify(module)});
     const objects = openObjectStore(${JSON.stringify(objects.url)});

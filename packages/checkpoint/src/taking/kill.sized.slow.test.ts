@@ -23,7 +23,7 @@ const KILLS = sized(6, 50);
 /** Requests from one kill to the next. */
 const STRIDE = sized(3, 1);
 const AT_ONCE = 2;
-const built = (file: string): string => pathToFileURL(join(import.meta.dirname, "../../dist", file)).href;
+const source = (file: string): string => pathToFileURL(join(import.meta.dirname, "..", file)).href;
 
 let home = "";
 beforeAll(async () => void (home = await mkdtemp(join(tmpdir(), "patina-kill-"))));
@@ -38,9 +38,9 @@ interface Kill {
 /** Takes a checkpoint in a process that dies at the given request. True if the process finished before. */
 async function take(seed: number, { at, moment }: Kill, takenAtMs: number): Promise<boolean> {
   const script = `
-    const { FileObjectStore } = await import(${JSON.stringify(built("file/file-object-store.js"))});
-    const { takeCheckpoint } = await import(${JSON.stringify(built("index.js"))});
-    const { sampleFacts } = await import(${JSON.stringify(built("testing/sample.js"))});
+    const { FileObjectStore } = await import(${JSON.stringify(source("file/file-object-store.ts"))});
+    const { takeCheckpoint } = await import(${JSON.stringify(source("index.ts"))});
+    const { sampleFacts } = await import(${JSON.stringify(source("testing/sample.ts"))});
     const inner = new FileObjectStore(${JSON.stringify(join(home, "objects"))});
     let requests = 0;
     const die = () => process.kill(process.pid, "SIGKILL");

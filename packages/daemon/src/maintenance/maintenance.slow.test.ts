@@ -2,16 +2,11 @@
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { AppError, type SqlValue } from "@patina/base";
 import { defaultDatabaseLimits, ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test, vi } from "vitest";
-import type { Maintenance } from "./maintenance.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/maintenance/maintenance.js")).href;
-const { Maintenance: Built } = (await import(compiled)) as { Maintenance: typeof Maintenance };
+import { Maintenance } from "./maintenance.ts";
 
 const WAL_MAX = 1 << 20;
 const WRITE_BYTES = 20_000;
@@ -48,7 +43,7 @@ function put(database: ReplicatedDatabase, n: number): string {
 
 test("a stuck reader cannot grow the log beyond its limit, and writes resume when it is gone", async () => {
   const database = open();
-  const maintenance = new Built(path, { walLongBytes: WAL_MAX / 4 });
+  const maintenance = new Maintenance(path, { walLongBytes: WAL_MAX / 4 });
   const reader = new Database(path, { readonly: true });
   try {
     put(database, 0);
@@ -78,7 +73,7 @@ test("during constant writes the log starts over again and again, while writers 
     [holds, isHeld] = [holds + 1, true];
     await during().finally(() => (isHeld = false));
   };
-  const maintenance = new Built(own, { walLongBytes: 8 << 20, holdWrites });
+  const maintenance = new Maintenance(own, { walLongBytes: 8 << 20, holdWrites });
   // The log's header gets new salts each time that it starts over. Its size would depend on how long each round has taken.
   const [log, salts, seen] = [openSync(`${own}-wal`, "r"), Buffer.alloc(8), new Set<string>()];
   try {
@@ -101,7 +96,7 @@ test("a single write-back makes the log start over, though writes go on meanwhil
   const own = join(dir, "steady.db");
   const database = open(own);
   let [isHeld, written, passSecond] = [false, 0, (): void => undefined];
-  const maintenance = new Built(own, {
+  const maintenance = new Maintenance(own, {
     holdWrites: async (during) => {
       isHeld = true;
       await during().finally(() => (isHeld = false));
@@ -142,7 +137,7 @@ test("a long log is cut once writes have stopped for a minute", async () => {
     expect(database.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   }
   let passSecond = (): void => undefined;
-  const maintenance = new Built(own, {
+  const maintenance = new Maintenance(own, {
     repeat: (_, look) => {
       passSecond = look;
       return () => undefined;
@@ -162,7 +157,7 @@ test("a long log is cut once writes have stopped for a minute", async () => {
 
 test("a thread that dies fails its callers, and another one starts", async () => {
   const nowhere = join(dir, "not yet.db");
-  const maintenance = new Built(nowhere);
+  const maintenance = new Maintenance(nowhere);
   const outcome = (): Promise<unknown> => maintenance.scrub().catch((thrown: unknown) => (thrown as AppError).code);
   expect(await outcome()).toBe("internal");
   expect(await outcome()).toBe("internal");
@@ -183,7 +178,7 @@ test("repeated integrity checks do not keep the log from being written back", as
   }));
   expect(database.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   const before = statSync(own).size;
-  const maintenance = new Built(own);
+  const maintenance = new Maintenance(own);
   try {
     let done = 0;
     const scrubs = Array.from({ length: 200 }, async () => {

@@ -40,7 +40,7 @@ export class Maintenance {
   #isClosed = false;
 
   constructor(path: string, { holdWrites, isPaused, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
-    const program = new URL("./maintenance.worker.js", import.meta.url);
+    const program = new URL("./maintenance.worker.ts", import.meta.url);
     const data: MaintenanceData = { path };
     const start = (what: string): RpcWorker<MaintenanceRequest> => new RpcWorker(program, data, what);
     this.#holdWrites = holdWrites ?? (async (during) => during());

@@ -43,7 +43,7 @@ export class MembershipThread {
       blackBox: blackBox.memory,
       noticeBoard: this.#noticeBoard.memory,
     };
-    this.#worker = new Worker(new URL("./membership.worker.js", import.meta.url), { workerData });
+    this.#worker = new Worker(new URL("./membership.worker.ts", import.meta.url), { workerData });
     // There is deliberately no listener for "error", so that the process exits if the thread fails.
     this.#worker.on("message", (message: FromMembership) => this.#onMessage(message, listener));
   }

@@ -20,8 +20,8 @@ import { mkdirSync } from "node:fs";
 import { createInterface } from "node:readline";
 const [, , daemon, system, database, agent, dirs, path, address, seed] = process.argv;
 const { AgentDriver } = await import(daemon);
-const { BlackBox } = await import(new URL("membership/black-box.js", daemon));
-const { defaultWatchdogConfig } = await import(new URL("membership/watchdog.js", daemon));
+const { BlackBox } = await import(new URL("membership/black-box.ts", daemon));
+const { defaultWatchdogConfig } = await import(new URL("membership/watchdog.ts", daemon));
 const { DataDir } = await import(dirs);
 const { newDbId } = await import(system);
 const { ReplicatedDatabase } = await import(database);
@@ -76,10 +76,10 @@ afterEach(async () => {
 });
 
 async function start(name: string, address: string, seed?: string): Promise<Running> {
-  const built = (of: string): string => pathToFileURL(join(import.meta.dirname, `../../../${of}/dist/index.js`)).href;
+  const source = (of: string): string => pathToFileURL(join(import.meta.dirname, `../../../${of}/src/index.ts`)).href;
   const path = join(dir, name);
   const args = [
-    ...["daemon", "system", "database", "replication", "data-dir"].map(built),
+    ...["daemon", "system", "database", "replication", "data-dir"].map(source),
     path,
     address,
     ...(seed === undefined ? [] : [seed]),

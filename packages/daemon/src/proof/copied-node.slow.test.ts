@@ -11,12 +11,8 @@ import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type * as Built from "../agent-driver.ts";
+import { AgentDriver } from "../agent-driver.ts";
 import { QUICK_ROUNDS } from "../testing/region.ts";
-
-/** The built file, since membership starts a thread from a built file. */
-const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
-const { AgentDriver } = (await import(built)) as typeof Built;
 
 const CLUSTER = { name: "iad", generation: 1 };
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
@@ -33,7 +29,7 @@ const iad = await issuer.authority("iad");
 const keyring = newKeyring(createHash("sha256").update("one").digest());
 
 interface Member {
-  readonly driver: Built.AgentDriver;
+  readonly driver: AgentDriver;
   readonly boot: number;
   readonly events: AgentEvent[];
   readonly stop: () => Promise<void>;

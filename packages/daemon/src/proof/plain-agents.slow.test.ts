@@ -9,11 +9,8 @@ import { freePorts } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, test, vi } from "vitest";
-import type * as Built from "../agent-driver.ts";
+import { AgentDriver } from "../agent-driver.ts";
 
-/** The built file, since membership starts a thread from a built file. */
-const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
-const { AgentDriver } = (await import(built)) as typeof Built;
 const NOISE = 100;
 
 test("a flood of noise is reported a few times a second, with every datagram counted", async () => {

@@ -24,13 +24,9 @@ import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import type * as Built from "../agent-driver.ts";
+import { AgentDriver } from "../agent-driver.ts";
 import { Streams } from "../io/streams.ts";
 import { QUICK_ROUNDS } from "../testing/region.ts";
-
-/** The built file, since membership starts a thread from a built file. */
-const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
-const { AgentDriver } = (await import(built)) as typeof Built;
 
 const CLUSTER = { name: "iad", generation: 1 };
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, text TEXT NOT NULL DEFAULT '');";
@@ -56,13 +52,13 @@ const CONFIG: AgentConfig = {
 };
 
 class Member {
-  readonly driver: Built.AgentDriver;
+  readonly driver: AgentDriver;
   readonly database: ReplicatedDatabase;
   readonly inputs: Input[] = [];
   readonly events: AgentEvent[] = [];
   readonly #dataDir: DataDir;
 
-  constructor(driver: Built.AgentDriver, database: ReplicatedDatabase, dataDir: DataDir) {
+  constructor(driver: AgentDriver, database: ReplicatedDatabase, dataDir: DataDir) {
     this.driver = driver;
     this.database = database;
     this.#dataDir = dataDir;

@@ -9,11 +9,7 @@ import { freePorts } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, vi } from "vitest";
-import type * as Built from "../agent-driver.ts";
-
-/** The built file, since membership starts a thread from a built file. */
-const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
-const { AgentDriver } = (await import(built)) as typeof Built;
+import { AgentDriver } from "../agent-driver.ts";
 
 const CLUSTER = { name: "iad", generation: 1 };
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
@@ -22,7 +18,7 @@ const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
 export const QUICK_ROUNDS = { ...defaultAgentConfig.gossip, syncIntervalMinMs: 50, syncIntervalMaxMs: 100 };
 
 export interface Member {
-  readonly driver: Built.AgentDriver;
+  readonly driver: AgentDriver;
   readonly database: ReplicatedDatabase;
   readonly events: AgentEvent[];
 }

@@ -9,11 +9,8 @@ import { newKey, newNodeId } from "@patina/system";
 import { Hono } from "hono";
 import { expect, vi } from "vitest";
 import { agentConfigSchema, type DaemonConfig } from "../config/config.ts";
-import type * as Built from "../daemon.ts";
+import { Daemon } from "../daemon.ts";
 import { type Feature, sectionsOf } from "../feature.ts";
-
-/** The built file, since it starts threads and processes from built files. */
-const { Daemon } = (await import(new URL("../../dist/daemon.js", import.meta.url).href)) as typeof Built;
 
 export interface Wanted {
   readonly seed?: WholeAgent;
@@ -21,7 +18,7 @@ export interface Wanted {
   readonly isBehind?: boolean;
   /** Also gives the agent a certificate, whose authority is `ca.crt` in its directory. */
   readonly isEnforced?: boolean;
-  readonly feature?: Feature<{ readonly daemon: Built.Daemon; readonly routes: Hono }>;
+  readonly feature?: Feature<{ readonly daemon: Daemon; readonly routes: Hono }>;
   /** The feature's configuration. */
   readonly sections?: (address: string, dir: string) => object;
 }
@@ -36,10 +33,10 @@ export class WholeAgent {
   readonly dir: string;
   /** Of the feature's listener. */
   readonly port: number;
-  daemon: Built.Daemon;
+  daemon: Daemon;
   readonly #feature: Wanted["feature"];
 
-  private constructor(dir: string, port: number, daemon: Built.Daemon, feature: Wanted["feature"]) {
+  private constructor(dir: string, port: number, daemon: Daemon, feature: Wanted["feature"]) {
     this.dir = dir;
     this.port = port;
     this.daemon = daemon;
@@ -89,7 +86,7 @@ export class WholeAgent {
   }
 }
 
-async function run(config: DaemonConfig, feature: Wanted["feature"], isBehind = false): Promise<Built.Daemon> {
+async function run(config: DaemonConfig, feature: Wanted["feature"], isBehind = false): Promise<Daemon> {
   const tier = { role: "regional", schemaSql: "" } as const;
   const daemon = await Daemon.start({ config, tier, version: "test", onFatal: ({ message }) => expect.fail(message) });
   await daemon.serve({ daemon, routes: new Hono() }, feature ? [feature] : []);

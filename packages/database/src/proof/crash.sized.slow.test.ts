@@ -18,8 +18,7 @@ import { Scratch, scrubbed } from "../testing/scratch-database.ts";
 const KILLS = sized(8, 48) * Number(process.env["PATINA_PROOF"] ?? 1);
 const LINES_MAX = 60;
 const KILL_MS_MAX = 60_000;
-/** The built program, since a child process cannot run TypeScript. */
-const WRITER = join(import.meta.dirname, "../../dist/testing/crash-writer.worker.js");
+const WRITER = join(import.meta.dirname, "../testing/crash-writer.worker.ts");
 
 const scratch = new Scratch("crash");
 afterAll(() => scratch.remove());

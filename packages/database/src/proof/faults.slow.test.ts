@@ -16,8 +16,7 @@ import type { ReplicatedDatabase } from "../replicated-database.ts";
 import { CRASH_WALL_MS, groupWrite, openCrashStore, tornGroups } from "../testing/crash-workload.ts";
 import { Scratch, scrubbed } from "../testing/scratch-database.ts";
 
-/** The built program, since a child process cannot run TypeScript. */
-const WRITER = join(import.meta.dirname, "../../dist/testing/fault-writer.worker.js");
+const WRITER = join(import.meta.dirname, "../testing/fault-writer.worker.ts");
 /** Damages tried per page. */
 const FLIPS = 6;
 /** A writer that gets this far has not noticed that its disk is broken. */

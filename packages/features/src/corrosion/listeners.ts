@@ -37,7 +37,7 @@ interface ListenerSettings {
 
 export async function startListeners(daemon: Daemon, { address, adminSocket, token }: ListenerSettings): Promise<void> {
   const lag = new ApplyLag(daemon.database); // Measures replication lag for `/v1/health`.
-  const readers = daemon.openReaders(new URL("./corrosion-reader.worker.js", import.meta.url));
+  const readers = daemon.openReaders(new URL("./corrosion-reader.worker.ts", import.meta.url));
   if (adminSocket !== undefined) {
     await daemon.listen({
       name: "corrosion.admin_socket",

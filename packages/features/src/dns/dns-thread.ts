@@ -43,7 +43,7 @@ const CATCH_UP_CHECK_EVERY_MS = 20;
 
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
-  const { address, config, onFault, program = new URL("./dns.worker.js", import.meta.url) } = options;
+  const { address, config, onFault, program = new URL("./dns.worker.ts", import.meta.url) } = options;
   const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
   const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));

@@ -17,7 +17,7 @@ const NOT_HTTP = { method: "", url: "", host: undefined, origin: undefined, user
 const LAST_ANSWERS_MS = 200;
 
 export async function startListener(daemon: Daemon, settings: ListenerSettings): Promise<void> {
-  const readers = daemon.openReaders(new URL("./postgres-reader.worker.js", import.meta.url));
+  const readers = daemon.openReaders(new URL("./postgres-reader.worker.ts", import.meta.url));
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
     needsPassword: auth.needsCredential,

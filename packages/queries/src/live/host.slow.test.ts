@@ -2,16 +2,11 @@
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { AppError, assert, type ChangedRow, type SqlValue } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
-import type { LiveQueriesHost, LiveStream } from "./host.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;
-const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost: typeof LiveQueriesHost };
+import { LiveQueriesHost, type LiveStream } from "./host.ts";
 
 const SCHEMA = `
 CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, state TEXT NOT NULL DEFAULT 'created', size INTEGER NOT NULL DEFAULT 1);
@@ -54,7 +49,7 @@ afterEach(async () => {
 });
 
 function start(config: Partial<LiveQueriesConfig> = {}): void {
-  host = new Host(join(dir, "state.db"), {
+  host = new LiveQueriesHost(join(dir, "state.db"), {
     config: { ...defaultLiveQueriesConfig, ...PATIENT, ...config },
     firstChangeId: 0,
   });
@@ -383,7 +378,7 @@ test("closing ends every stream with the reason", async () => {
 test("a missing database is an error for each caller, and works as soon as it exists", async () => {
   await host.close();
   const later = join(dir, "later.db");
-  host = new Host(later);
+  host = new LiveQueriesHost(later);
   const asked = errorOf(open());
   host.onChanged(fill("machines", 1)); // No thread will ever process this.
   expect((await asked).code).toBe("internal");

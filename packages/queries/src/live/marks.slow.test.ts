@@ -3,17 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { must, Rng } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { ReplicatedDatabase } from "@patina/database";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
-import type { LiveQueriesHost, LiveStream } from "./host.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;
-const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost: typeof LiveQueriesHost };
+import { LiveQueriesHost, type LiveStream } from "./host.ts";
 
 const SCHEMA = `
 CREATE TABLE m (id INTEGER NOT NULL PRIMARY KEY, app INTEGER NOT NULL DEFAULT 0, n INTEGER NOT NULL DEFAULT 0, "true" INTEGER);
@@ -36,7 +31,7 @@ function start(config: Partial<LiveQueriesConfig>) {
   // A new database may not have a column called "true", but that of an earlier release may.
   new ReplicatedDatabase({ path, ...identity, schemaSql: SCHEMA.replace(', "true" INTEGER', "") }).close();
   const database = new ReplicatedDatabase({ path, ...identity, schemaSql: SCHEMA });
-  const host = new Host(path, { config: { ...defaultLiveQueriesConfig, ...config } });
+  const host = new LiveQueriesHost(path, { config: { ...defaultLiveQueriesConfig, ...config } });
   const db = new Database(path, { readonly: true });
   onTestFinished(async () => {
     await host.close();

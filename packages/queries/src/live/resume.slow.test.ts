@@ -5,17 +5,12 @@
 import { copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { needsLinux } from "@patina/base/testing";
 import { ReplicatedDatabase } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig } from "./config.ts";
-import type { LiveQueriesHost } from "./host.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;
-const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost: typeof LiveQueriesHost };
+import { LiveQueriesHost } from "./host.ts";
 
 const SQL = "SELECT id FROM notes";
 
@@ -35,7 +30,7 @@ beforeEach(() => {
     newDbId: () => "a".repeat(16),
     schemaSql,
   });
-  host = new Host(join(dir, "state.db"));
+  host = new LiveQueriesHost(join(dir, "state.db"));
 });
 
 afterEach(async () => {
@@ -70,7 +65,7 @@ const unknown = { code: "subscription-unknown" };
 async function restart(meanwhile: (journal: string) => unknown): Promise<void> {
   await host.close();
   meanwhile(join(dir, "live.db"));
-  host = new Host(join(dir, "state.db"));
+  host = new LiveQueriesHost(join(dir, "state.db"));
 }
 
 test("after a restart it receives what it missed, also what changed while no query was live", async () => {
@@ -105,7 +100,7 @@ test.each(Object.entries(LOSSES))("if the journal %s, it is told to start over",
 
 test("after the query was dropped for lack of clients and opened again, it is told to start over", async () => {
   await host.close();
-  host = new Host(join(dir, "state.db"), { config: { ...defaultLiveQueriesConfig, idleMs: 1 } });
+  host = new LiveQueriesHost(join(dir, "state.db"), { config: { ...defaultLiveQueriesConfig, idleMs: 1 } });
   const first = await follow("before-", 3);
   await first.leave();
   await vi.waitFor(async () => {
@@ -119,7 +114,10 @@ test("after the query was dropped for lack of clients and opened again, it is to
 
 test("an idle stream gets spaces, after which the next line is still JSON", async () => {
   await host.close();
-  host = new Host(join(dir, "state.db"), { config: { ...defaultLiveQueriesConfig, keepAliveMs: 5 }, firstChangeId: 0 });
+  host = new LiveQueriesHost(join(dir, "state.db"), {
+    config: { ...defaultLiveQueriesConfig, keepAliveMs: 5 },
+    firstChangeId: 0,
+  });
   const { lines } = await host.open(SQL, [], { from: undefined, skipRows: true });
   await lines.next();
   let text = (await lines.next()).value ?? "";
@@ -135,7 +133,7 @@ test("an idle stream gets spaces, after which the next line is still JSON", asyn
 
 test("a query that needs too much memory ends alone", needsLinux("/proc"), async () => {
   await host.close();
-  host = new Host(join(dir, "state.db"), {
+  host = new LiveQueriesHost(join(dir, "state.db"), {
     config: { ...defaultLiveQueriesConfig, runBytesMax: 128 << 20, deadlineMs: 50_000 },
   });
   const { id, last } = await follow("n", 1);

@@ -2,15 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { must, type RowWrite, type Write } from "@patina/base";
 import { ReplicatedDatabase } from "@patina/database";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { LiveQueriesHost } from "./host.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;
-const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost: typeof LiveQueriesHost };
+import { LiveQueriesHost } from "./host.ts";
 
 const KEPT = "CREATE TABLE kept (id TEXT NOT NULL PRIMARY KEY);";
 const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
@@ -25,7 +20,7 @@ beforeEach(() => {
   const node = "1".padStart(32, "0");
   const cluster = { name: "iad", generation: 1 };
   database = new ReplicatedDatabase({ path, cluster, node, newDbId: () => "a".repeat(16), schemaSql: KEPT + NOTES });
-  host = new Host(path, { firstChangeId: 0 });
+  host = new LiveQueriesHost(path, { firstChangeId: 0 });
 });
 
 afterEach(async () => {
@@ -75,7 +70,7 @@ test("a query from before a restart does not keep a new client from the new colu
   await begun("SELECT * FROM notes");
   await host.close();
   apply(KEPT + NOTES.replace("KEY)", "KEY, body TEXT)"));
-  host = new Host(join(dir, "state.db"));
+  host = new LiveQueriesHost(join(dir, "state.db"));
   const { lines } = await host.open("SELECT * FROM notes", [], { from: undefined, skipRows: false });
   expect((await lines.next()).value).toBe('{"columns":["id","body"]}\n');
 });

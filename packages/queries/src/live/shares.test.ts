@@ -2,15 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { ReplicatedDatabase } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.ts";
-import type { LiveQueriesHost, LiveStream } from "./host.ts";
-
-/** The built file, since it starts a thread from a built file. */
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/live/host.js")).href;
-const { LiveQueriesHost: Host } = (await import(compiled)) as { LiveQueriesHost: typeof LiveQueriesHost };
+import { LiveQueriesHost, type LiveStream } from "./host.ts";
 
 /** Its table has one row of 100 kB. */
 function hostWith(limits: Partial<LiveQueriesConfig>): LiveQueriesHost {
@@ -24,7 +19,7 @@ function hostWith(limits: Partial<LiveQueriesConfig>): LiveQueriesHost {
     schemaSql: "CREATE TABLE t (id INTEGER NOT NULL PRIMARY KEY, body TEXT);",
   });
   database.commit([{ kind: "rows", rows: [{ table: "t", values: { id: 0n, body: "x".repeat(100_000) } }] }], 1);
-  const host = new Host(path, { config: { ...defaultLiveQueriesConfig, ...limits } });
+  const host = new LiveQueriesHost(path, { config: { ...defaultLiveQueriesConfig, ...limits } });
   onTestFinished(async () => {
     await host.close();
     database.close();

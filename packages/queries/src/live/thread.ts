@@ -82,7 +82,7 @@ export class LiveThread {
   }
 
   #spawn(): Worker {
-    const worker = new Worker(new URL("./live-queries.worker.js", import.meta.url), { workerData: this.#data });
+    const worker = new Worker(new URL("./live-queries.worker.ts", import.meta.url), { workerData: this.#data });
     // A terminated worker can still emit events, which must not affect the worker that has replaced it.
     const isCurrent = (): boolean => worker === this.#worker;
     worker.on("message", (message: FromThread) => (isCurrent() ? this.#onMessage(message) : undefined));

@@ -1,4 +1,4 @@
-/** The reader pool with a real database and real processes, which run the built file. */
+/** The reader pool with a real database and real processes. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,15 +6,12 @@ import type { AppError } from "@patina/base";
 import { needsLinux } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import type * as Built from "./pool.ts";
-
-const built = new URL("../../dist/readers/pool.js", import.meta.url).href;
-const { ReaderPool, defaultReaderPoolConfig } = (await import(built)) as typeof Built;
+import { defaultReaderPoolConfig, ReaderPool, type ReaderPoolConfig } from "./pool.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-readers-"));
 const path = join(dir, "state.db");
 const ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
-let pool: Built.ReaderPool;
+let pool: ReaderPool;
 
 beforeAll(() => {
   const db = new Database(path);
@@ -29,7 +26,7 @@ beforeAll(() => {
 afterEach(() => pool.close());
 afterAll(() => rmSync(dir, { recursive: true }));
 
-function open(config: Partial<Built.ReaderPoolConfig> = {}): Built.ReaderPool {
+function open(config: Partial<ReaderPoolConfig> = {}): ReaderPool {
   return (pool = new ReaderPool(path, { ...defaultReaderPoolConfig, ...config }));
 }
 

@@ -82,7 +82,7 @@ export class ReaderPool {
   constructor(
     path: string,
     config: ReaderPoolConfig = defaultReaderPoolConfig,
-    program = new URL("./reader.worker.js", import.meta.url),
+    program = new URL("./reader.worker.ts", import.meta.url),
   ) {
     this.#processes = new ReaderProcesses(path, config, program);
     this.#config = config;

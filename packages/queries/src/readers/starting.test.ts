@@ -7,16 +7,13 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type * as Built from "./pool.ts";
-
-const built = (file: string): string => new URL(`../../dist/readers/${file}`, import.meta.url).href;
-const { ReaderPool, defaultReaderPoolConfig } = (await import(built("pool.js"))) as typeof Built;
+import { defaultReaderPoolConfig, ReaderPool, type ReaderPoolConfig } from "./pool.ts";
 
 const PATIENT_MS = 600_000;
 const ANSWER = '{"row":[1,[1]]}\n';
 const NO_BLAME = "Send it again, or ask another agent.";
 
-function gatedPool(config: Partial<Built.ReaderPoolConfig> = {}) {
+function gatedPool(config: Partial<ReaderPoolConfig> = {}) {
   const dir = mkdtempSync(join(tmpdir(), "patina-starting-"));
   const [path, gate, program] = [join(dir, "state.db"), join(dir, "gate"), join(dir, "gated.mjs")];
   new Database(path).exec("CREATE TABLE t (id)").close();
@@ -25,7 +22,7 @@ function gatedPool(config: Partial<Built.ReaderPoolConfig> = {}) {
     `import { existsSync } from "node:fs";
     import { setTimeout } from "node:timers/promises";
     while (!existsSync(${JSON.stringify(gate)})) await setTimeout(10);
-    await import(${JSON.stringify(built("reader.worker.js"))});`,
+    await import(${JSON.stringify(new URL("./reader.worker.ts", import.meta.url).href)});`,
   );
   const children: ChildProcess[] = [];
   const onChild = (message: unknown): void => void children.push((message as { process: ChildProcess }).process);

@@ -27,7 +27,7 @@ export type HclThread = RpcWorker<string>;
  * Creates the thread that parses HCL. A large file takes seconds, during which the main thread must keep renewing the
  * registrar's lease. The thread starts on first use, and the caller must close it.
  */
-export function hclThread(program = new URL("./hcl.worker.js", import.meta.url)): HclThread {
+export function hclThread(program = new URL("./hcl.worker.ts", import.meta.url)): HclThread {
   return new RpcWorker(program, undefined, "reading HCL");
 }
 

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Listing } from "../listing.ts";
 import { ServiceFiles } from "./service-files.ts";
 
-const HCL_PROGRAM = new URL("../../dist/files/hcl.worker.js", import.meta.url);
+const HCL_PROGRAM = new URL("./hcl.worker.ts", import.meta.url);
 let state: string;
 let dir: string;
 beforeEach(() => {

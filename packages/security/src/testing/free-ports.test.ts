@@ -17,7 +17,7 @@ test("processes that ask at the same time get different ports", async () => {
   // All processes begin at the same block, as some process ids would make them.
   const script = `
     Object.defineProperty(process, "pid", { value: 7 });
-    const { freePorts } = await import(${JSON.stringify(join(import.meta.dirname, "../../dist/testing/free-ports.js"))});
+    const { freePorts } = await import(${JSON.stringify(join(import.meta.dirname, "./free-ports.ts"))});
     console.log(await freePorts());
     process.stdin.resume();`;
   // The processes end only after all of them have answered.

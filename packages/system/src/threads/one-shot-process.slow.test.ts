@@ -13,7 +13,7 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const PROGRAM = `
 import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { serveOneRequest } from "${new URL("../../dist/index.js", import.meta.url).href}";
+import { serveOneRequest } from "${new URL("../index.ts", import.meta.url).href}";
 process.chdir(${JSON.stringify(dir)});
 serveOneRequest(async (name) => {
   if (name === "throws") throw new Error("no luck");

@@ -6,14 +6,14 @@ import { pathToFileURL } from "node:url";
 import { needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
-const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/threads/thread-priority.js")).href;
+const source = pathToFileURL(join(import.meta.dirname, "./thread-priority.ts")).href;
 
 /** The priorities of a process's main thread and of its other threads after the call. */
 function prioritiesAfter(call: string, niceness: number): { main: number; others: number[] } {
   const program = `
     import { readdirSync } from "node:fs";
     import { getPriority } from "node:os";
-    import * as threads from "${compiled}";
+    import * as threads from "${source}";
     threads.${call}();
     const others = readdirSync("/proc/self/task").map(Number).filter((thread) => thread !== process.pid);
     console.log(JSON.stringify({ main: getPriority(), others: others.map((thread) => getPriority(thread)) }));`;

@@ -11,7 +11,7 @@ import { Servers } from "../../peers/servers.ts";
 import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.ts";
 import type { Outcome } from "./suite.ts";
 
-const ECHO = fileURLToPath(new URL("../../peers/echo.child.js", import.meta.url));
+const ECHO = fileURLToPath(new URL("../../peers/echo.child.ts", import.meta.url));
 const WORKER = { name: "worker", ip: "10.255.0.1" };
 /** Consul's client holds no rows, so it has nothing to load, copy or back up. */
 const WORKS_OF_CONSUL: readonly Case["work"][] = ["none", "writes here", "writes at a peer"];

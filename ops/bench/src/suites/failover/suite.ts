@@ -12,7 +12,7 @@ import { REQUESTS_PER_SECOND } from "./client.ts";
 import type { Cut } from "./site.ts";
 import type { Source } from "./sources.ts";
 
-const POWER_CUTS = fileURLToPath(new URL("./power-cuts.child.js", import.meta.url));
+const POWER_CUTS = fileURLToPath(new URL("./power-cuts.child.ts", import.meta.url));
 const FULL = { sizes: [3, 10], cuts: 7 };
 const QUICK = { sizes: [3], cuts: 1 };
 const THIRD_OF_CONSUL: Goal = { of: "ratio", atLeast: 3 };

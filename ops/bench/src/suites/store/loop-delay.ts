@@ -19,7 +19,7 @@ const QUICK_ROWS = 5000;
 const FULL_ROUNDS = 2;
 const GOAL_MS = { p99: 10, max: 50 } as const;
 const LIMIT_MS = 120_000;
-const SENDER = fileURLToPath(new URL("../../load/sender.child.js", import.meta.url));
+const SENDER = fileURLToPath(new URL("../../load/sender.child.ts", import.meta.url));
 
 export async function loopDelayFigures({ isQuick, dir }: SuiteOptions): Promise<Figure[]> {
   const rows = isQuick ? QUICK_ROWS : FULL_ROWS;

@@ -7,7 +7,7 @@ import { expectThat, Fleet, KUBERNETES_PROGRAMS, runInSandbox, until, whyNoSandb
 import { type Figure, figure, unmeasured } from "../../report.ts";
 import type { Suite } from "../suite.ts";
 
-const POD_TO_ENVOY = fileURLToPath(new URL("./pod-to-envoy.child.js", import.meta.url));
+const POD_TO_ENVOY = fileURLToPath(new URL("./pod-to-envoy.child.ts", import.meta.url));
 const MACHINES = 40;
 const WITHIN_MS = 120_000;
 

@@ -1,11 +1,7 @@
 /** An agent in the test's process, with Corrosion's listeners. */
 import { join } from "node:path";
 import { type Wanted, WholeAgent } from "@patina/daemon/testing";
-import type * as Built from "../feature.ts";
-
-/** The built file, since it starts processes from built files. */
-const built = new URL("../../../dist/corrosion/feature.js", import.meta.url);
-const { corrosion: feature } = (await import(built.href)) as typeof Built;
+import { corrosion as feature } from "../feature.ts";
 
 export async function startAgent(
   schemaSql: string,

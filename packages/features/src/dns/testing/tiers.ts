@@ -37,7 +37,7 @@ import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.ts";
 import { type MainThreadChannelOptions, serveNames, startDnsThread } from "../dns-thread.ts";
 
 export const DOMAIN = "patina.internal";
-const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);
+const THREAD = new URL("../dns.worker.ts", import.meta.url);
 const HOUR_MS = 3_600_000;
 /** The worker is in the first one. */
 const REGIONS = ["iad", "fra"] as const;

@@ -1,4 +1,4 @@
-/** The pool of whole runs with real processes, which run the built file. */
+/** The pool of whole runs with real processes. */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,10 +7,7 @@ import { AppError } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultLiveQueriesConfig } from "../config.ts";
-import type * as Built from "./run-pool.ts";
-
-const built = new URL("../../../dist/live/runs/run-pool.js", import.meta.url).href;
-const { RunPool } = (await import(built)) as typeof Built;
+import { RunPool } from "./run-pool.ts";
 
 test("a query that is closed while its process starts does not run, and leaves the process to the next one", async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-runs-"));

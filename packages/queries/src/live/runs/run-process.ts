@@ -36,7 +36,7 @@ export class RunProcess {
 
   constructor(path: string, config: LiveQueriesConfig) {
     this.#config = config;
-    this.#child = fork(new URL("./run.worker.js", import.meta.url), {
+    this.#child = fork(new URL("./run.worker.ts", import.meta.url), {
       serialization: "advanced",
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });

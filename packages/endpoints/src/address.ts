@@ -70,6 +70,12 @@ export function isIpv6(host: string): boolean {
   return isAbbreviated ? groupCount < IPV6_GROUP_COUNT : groupCount === IPV6_GROUP_COUNT;
 }
 
+/** Whether the text is a network in CIDR notation, such as `10.1.0.0/16`. */
+export function isNetwork(text: string): boolean {
+  const [, address = "", bits] = /^([^/]+)\/(\d{1,3})$/.exec(text) ?? [];
+  return (isIpv4WithoutLeadingZeros(address) && Number(bits) <= 32) || (isIpv6(address) && Number(bits) <= 128);
+}
+
 function isIpv4WithoutLeadingZeros(text: string): boolean {
   return IPV4.test(text) && !/\b0\d/.test(text);
 }

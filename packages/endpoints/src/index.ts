@@ -4,7 +4,7 @@
  * so that they agree. It must not read a clock or the database: callers pass in the facts and the time.
  */
 export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.ts";
-export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.ts";
+export { type Address, formatAddress, isIpv4, isIpv6, isNetwork, parseAddress } from "./address.ts";
 export {
   type AppHealth,
   AppTrouble,

@@ -47,7 +47,7 @@ export {
   readEnrolmentRequest,
   signEnrolmentRequest,
 } from "./enrolment/enrolment-request.ts";
-export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.ts";
+export { canonicalHost, isInNetwork, MACHINE_NAME } from "./enrolment/host-names.ts";
 export {
   idInJoinToken,
   type JoinToken,
@@ -73,7 +73,7 @@ export {
 } from "./keyring/keyring.ts";
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.ts";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.ts";
-export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./certificates/credential-ids.ts";
+export { certificateId, hostId, hostOf, tokenId } from "./certificates/credential-ids.ts";
 export { extensionOf, type Grant, verifyGrant, takeoverOf, signGrant } from "./requests/grant.ts";
 export { type AuthoritiesOf, judgeCertificate, ParsedCertificate } from "./certificates/judge.ts";
 export {

@@ -7,7 +7,7 @@
  * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
  */
 import { APP_PATTERN, isNodeId } from "@patina/base";
-import { CREDENTIAL_ID, isNetwork } from "@patina/security";
+import { isNetwork } from "@patina/endpoints";
 import { z } from "zod";
 import { oneOf } from "../parameters.ts";
 import { LEVELS, RIGHTS } from "../rights.ts";
@@ -15,6 +15,7 @@ import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { NEWER, row, strings, time } from "../shapes/values.ts";
 
+const CREDENTIAL_ID = /^(token:[0-9a-f]{16}|certificate:[0-9a-f]{1,40}|host:[^/\s]{1,63}\/[0-9a-f]{32})$/;
 const YEAR_SECONDS = 366 * 86_400;
 const PATTERNS_MAX = 32;
 const NETWORKS_MAX = 32;

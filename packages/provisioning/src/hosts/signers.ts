@@ -6,7 +6,8 @@
 import { X509Certificate } from "node:crypto";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
+import { isNetwork } from "@patina/endpoints";
+import { expiryOf, signJoinToken } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.ts";
 import type { FleetDir } from "./fleet-dir.ts";

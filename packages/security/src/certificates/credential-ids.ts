@@ -5,8 +5,6 @@
  */
 import type { NodeId } from "@patina/base";
 
-export const CREDENTIAL_ID = /^(token:[0-9a-f]{16}|certificate:[0-9a-f]{1,40}|host:[^/\s]{1,63}\/[0-9a-f]{32})$/;
-
 export function tokenId(id: string): string {
   return `token:${id}`;
 }

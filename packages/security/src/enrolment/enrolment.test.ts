@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import { createMemberKey } from "../certificates/authority.ts";
 import { Issuer } from "../testing/issuer.ts";
 import { readEnrolmentRequest, signEnrolmentRequest } from "./enrolment-request.ts";
-import { canonicalHost, isInNetwork, isNetwork } from "./host-names.ts";
+import { canonicalHost, isInNetwork } from "./host-names.ts";
 import { readJoinToken, signJoinToken } from "./join-token.ts";
 
 const grant = { id: "0123456789abcdef", expiresMs: 5000, networks: ["10.1.0.0/16"] };
@@ -44,7 +44,6 @@ test("addresses are compared as HTTPS clients read them", () => {
     undefined,
     undefined,
   ]);
-  expect(["10.1.0.0/16", "fd00::/8", "10.1.0.0", "10.1.0.0/33"].map(isNetwork)).toEqual([true, true, false, false]);
   expect(["10.1.2.3", "10.2.0.1", "fd00::1", ""].map((ip) => isInNetwork(ip, "10.1.0.0/16"))).toEqual([
     true,
     false,

@@ -19,12 +19,6 @@ export function canonicalHost(text: string): string | undefined {
   return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : undefined;
 }
 
-/** Whether the text is a network in CIDR notation, such as `10.1.0.0/16`. */
-export function isNetwork(text: string): boolean {
-  const [, address = "", bits] = /^([^/%]+)\/(\d{1,3})$/.exec(text) ?? [];
-  return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
-}
-
 export function isInNetwork(ip: string, network: string): boolean {
   const [address = "", bits] = network.split("/");
   const list = new BlockList();

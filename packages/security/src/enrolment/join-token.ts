@@ -5,9 +5,9 @@
  */
 import type { KeyObject } from "node:crypto";
 import { AppError } from "@patina/base";
+import { isNetwork } from "@patina/endpoints";
 import { z } from "zod";
 import type { Authority } from "../certificates/authority.ts";
-import { isNetwork } from "./host-names.ts";
 import { verifyWithEmbeddedKey, signWithKey } from "./self-signed.ts";
 
 const PREFIX = "patina_join_";

@@ -24,8 +24,8 @@ const CHECKS = [
   },
   {
     name: "lint",
-    fix: "npx oxlint --type-aware -c ops/dev/oxlint.json --fix",
-    command: ["oxlint/bin/oxlint", "--type-aware", "-c", "ops/dev/oxlint.json", "--deny-warnings"],
+    fix: "npx oxlint --type-aware -c ops/dev/oxlint.config.ts --fix",
+    command: ["oxlint/bin/oxlint", "--type-aware", "-c", "ops/dev/oxlint.config.ts", "--deny-warnings"],
   },
   {
     name: "unused",
@@ -39,9 +39,10 @@ const CHECKS = [
   })),
 ];
 
-async function runCheck({ name, fix, command: [tool, ...args] }) {
+async function runCheck({ name, fix, command }) {
+  const [tool, ...args] = command;
   const startedAt = performance.now();
-  const { code, output } = await run([process.execPath, `node_modules/${tool}`, ...args]);
+  const { code, output } = await run([`node_modules/${tool}`, ...args]);
   const seconds = ((performance.now() - startedAt) / 1_000).toFixed(1);
   const line = `${code === 0 ? "ok  " : "FAIL"} ${name.padEnd(10)} ${seconds.padStart(5)} s`;
   const text = code === 0 ? "" : `\n${output.trim().replace(/^/gm, "     ")}\n     to fix: ${fix}`;
@@ -49,10 +50,10 @@ async function runCheck({ name, fix, command: [tool, ...args] }) {
   return code === 0;
 }
 
-function run([file, ...args]) {
+function run(args) {
   return new Promise((done, fail) => {
     const env = { ...process.env, NO_COLOR: "1", FORCE_COLOR: "0" };
-    const child = spawn(file, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn(process.execPath, args, { cwd: root, env, stdio: ["ignore", "pipe", "pipe"] });
     let output = "";
     child.stdout.setEncoding("utf8").on("data", (text) => (output += text));
     child.stderr.setEncoding("utf8").on("data", (text) => (output += text));

@@ -13,7 +13,7 @@ export function leaveGlobalInstall(root) {
   if (env["npm_config_global"] !== "true" && env["npm_config_location"] !== "global") return false;
   delete env["npm_config_global"];
   delete env["npm_config_location"];
-  const installed = join(env["npm_config_global_prefix"], "lib/node_modules", env["npm_package_name"]);
+  const installed = join(String(env["npm_config_global_prefix"]), "lib/node_modules", String(env["npm_package_name"]));
   // The inner install still needs its link, and `npm install -g .` in a checkout asks for one.
   const isPackingClone = basename(root).startsWith("git-clone") && env["_PACOTE_NO_PREPARE_"] === undefined;
   if (isPackingClone && existsSync(installed) && realpathSync(installed) === realpathSync(root)) {

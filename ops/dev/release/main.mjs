@@ -165,7 +165,7 @@ rmSync(join(out, CHECKSUMS), { force: true });
 for (const name of names) {
   const dir = mkdtempSync(join(tmpdir(), "patina-release-"));
   try {
-    await Promise.resolve(STEPS.get(name)(dir));
+    await Promise.resolve(STEPS.get(name)?.(dir));
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

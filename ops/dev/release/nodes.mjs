@@ -58,7 +58,7 @@ function download(release, kind) {
     rmSync(stem, { recursive: true, force: true });
     placeAt(archive, (draft) => {
       const printed = run("npm", ["pack", "--loglevel=error", `node-${kind}@${release}`], { cwd: draft });
-      return join(draft, printed.split("\n").at(-1));
+      return join(draft, printed.slice(printed.lastIndexOf("\n") + 1));
     });
   }
   if (release === PACKAGED_NODE.version) checkDownload(archive, kind);

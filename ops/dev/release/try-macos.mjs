@@ -19,7 +19,7 @@ export function tryLikeMacos(dir) {
   for (const path of [bin, real]) mkdirSync(path);
   symlinkSync(real, tmp);
   for (const program of PROGRAMS.split(" ")) {
-    const found = process.env["PATH"].split(delimiter).find((it) => existsSync(join(it, program)));
+    const found = process.env["PATH"]?.split(delimiter).find((it) => existsSync(join(it, program)));
     if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
   }
   const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));

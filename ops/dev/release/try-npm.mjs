@@ -13,10 +13,10 @@ const PROGRAM = `import { connect } from "patina"; console.log((await connect(pr
 
 /** Gives the directory to a user without privileges, and returns the options for that user's programs. */
 export function withoutPrivileges(dir) {
-  if (process.getuid() !== 0) return {};
+  if (process.getuid?.() !== 0) return {};
   // Root's own Node may lie in its home directory, where no other user gets.
   cpSync(process.execPath, join(dir, "bin/node"));
-  cpSync(join(process.env["npm_execpath"], "../.."), join(dir, "npm"), { recursive: true });
+  cpSync(join(String(process.env["npm_execpath"]), "../.."), join(dir, "npm"), { recursive: true });
   writeFileSync(join(dir, "bin/npm"), `#!/bin/sh\nexec node ${dir}/npm/bin/npm-cli.js "$@"\n`, { mode: 0o755 });
   run("chown", ["-R", `${NOBODY}:${NOBODY}`, dir]);
   const ofRoot = Object.keys(process.env).filter((name) => name.startsWith("npm_"));

@@ -1,6 +1,6 @@
 /** Boots Debian in QEMU, without a network, and runs the packaged agent under its units on mounted disks. */
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { run, say } from "./run.mjs";
 
@@ -31,12 +31,7 @@ export function trySystemd(system, deb, dir) {
     run("mke2fs", ["-q", "-t", "ext4", ...(name === "root" ? ["-d", tree] : []), join(dir, name), "3G"]);
     return ["-drive", `file=${join(dir, name)},format=raw,if=virtio,cache=unsafe`];
   });
-  const boot = (start) =>
-    join(
-      tree,
-      "boot",
-      readdirSync(join(tree, "boot")).find((name) => name.startsWith(start)),
-    );
+  const boot = (start) => globSync(join(tree, `boot/${start}*`))[0];
   const machine = [
     "-accel",
     "tcg",

@@ -2,14 +2,18 @@
  * The product changes files only through the durable helpers of `@patina/system`, so that a power cut loses no setting. Each exception
  * names the functions of `node:fs` that its files may import, and says why a power cut does no harm there.
  */
-import ts from "typescript";
-import { findInTree, type Rule, type Source } from "./source.ts";
+import type { ESTree } from "@oxlint/plugins";
+import { type Rule, stringIn } from "./source.ts";
 
 const FILE_SYSTEM = /^(node:)?fs(\/promises)?$/;
 /** Without the ending `Sync`. `open` is among them because a flag makes it create a file. */
 const REMOVING = ["rm", "rmdir", "unlink", "truncate", "ftruncate"];
 const WRITING = ["open", "writeFile", "appendFile", "createWriteStream", "copyFile", "cp", "mkdir", "mkdtemp"];
 const CHANGING = [...REMOVING, ...WRITING, "rename", "link", "symlink"];
+
+const HERE = "ops/dev/tidy/durable.ts";
+const USE_HELPER = `Use a durable helper of @patina/system, or add an exception with its reason to ${HERE}.`;
+const BY_NAME = "Import the functions of node:fs by name, so that this rule can see them.";
 
 interface Exception {
   readonly why: string;
@@ -102,55 +106,45 @@ const EXCEPTIONS: readonly Exception[] = [
   },
 ];
 
-export const filesChangeDurably: Rule = (source) => {
-  const isProduct = !source.isTest && (!source.unit.startsWith("ops/") || source.unit === "ops/cli");
-  if (!isProduct) return [];
-  const allowed = EXCEPTIONS.flatMap(({ may, paths }) => (paths.some((path) => covers(path, source)) ? may : []));
-  return findInTree(source, (node) => {
-    if (isWholeModule(node)) return "import the functions of node:fs by name, so that this rule can see them";
-    const name = changingImport(node, source);
-    if (name === undefined || allowed.includes(name)) return undefined;
-    return `${name} syncs nothing: use a durable helper of @patina/system, or add an exception with its reason to ops/dev/tidy/durable.ts`;
-  });
+/** The files and folders that have an exception. */
+export const EXCEPTED = EXCEPTIONS.flatMap(({ paths }) => paths);
+
+export const filesChangeDurably: Rule = ({ path, unit, isTest, report }) => {
+  if (isTest || (unit.startsWith("ops/") && unit !== "ops/cli")) return undefined;
+  const covers = (excepted: string): boolean =>
+    excepted.endsWith("/") ? path.startsWith(excepted) : path === excepted;
+  const allowed = EXCEPTIONS.flatMap(({ may, paths }) => (paths.some(covers) ? may : []));
+  /** The local names of `open`, which changes nothing with the flag `r`. */
+  const openers = new Set<string>();
+  let isChanging = false;
+  const changes = (node: ESTree.Node, name: string): void => {
+    isChanging = true;
+    if (!allowed.includes(name)) report(node, `${name} syncs nothing. ${USE_HELPER}`);
+  };
+  return {
+    ImportDeclaration({ source, specifiers }) {
+      for (const node of FILE_SYSTEM.test(source.value) ? specifiers : []) {
+        const name = importedName(node);
+        if (name === undefined || name === "promises") report(node, BY_NAME);
+        else if (name === "open") openers.add(node.local.name);
+        else if (CHANGING.includes(name)) changes(node, name);
+      }
+    },
+    ImportExpression({ source }) {
+      if (FILE_SYSTEM.test(stringIn(source) ?? "")) report(source, BY_NAME);
+    },
+    CallExpression({ callee, arguments: [, flags] }) {
+      const isOpen = callee.type === "Identifier" && openers.has(callee.name);
+      if (isOpen && flags !== undefined && stringIn(flags) !== "r") changes(callee, "open");
+    },
+    "Program:exit"(node) {
+      if (!isChanging && EXCEPTED.includes(path))
+        report(node, `It changes no file, so remove its exception from ${HERE}.`);
+    },
+  };
 };
 
-/** The paths among the exceptions whose files change no file any more. */
-export function needlessExceptions(sources: readonly Source[]): string[] {
-  const changes = (source: Source): boolean => findInTree(source, (node) => changingImport(node, source)).length > 0;
-  return EXCEPTIONS.flatMap(({ paths }) => paths).filter(
-    (path) => !sources.some((it) => covers(path, it) && changes(it)),
-  );
-}
-
-function covers(path: string, source: Source): boolean {
-  return path.endsWith("/") ? source.path.startsWith(path) : source.path === path;
-}
-
-function isFileSystem(module: ts.Node | undefined): boolean {
-  return module !== undefined && ts.isStringLiteralLike(module) && FILE_SYSTEM.test(module.text);
-}
-
-/** A default import, a namespace, `promises` or a dynamic import. */
-function isWholeModule(node: ts.Node): boolean {
-  if (ts.isCallExpression(node))
-    return node.expression.kind === ts.SyntaxKind.ImportKeyword && isFileSystem(node.arguments[0]);
-  if (!ts.isImportClause(node) || !isFileSystem(node.parent.moduleSpecifier)) return false;
-  const { name, namedBindings: named } = node;
-  if (name !== undefined || named === undefined || ts.isNamespaceImport(named)) return true;
-  return named.elements.some((it) => (it.propertyName ?? it.name).text === "promises");
-}
-
-function changingImport(node: ts.Node, source: Source): string | undefined {
-  if (!ts.isImportSpecifier(node) || !isFileSystem(node.parent.parent.parent.moduleSpecifier)) return undefined;
-  const name = (node.propertyName ?? node.name).text.replace(/Sync$/, "");
-  return CHANGING.includes(name) && (name !== "open" || opensForWriting(node.name.text, source)) ? name : undefined;
-}
-
-function opensForWriting(local: string, source: Source): boolean {
-  const writing = findInTree(source, (node) => {
-    if (!ts.isCallExpression(node) || node.expression.getText(source.file) !== local) return undefined;
-    const flags = node.arguments[1];
-    return flags === undefined || (ts.isStringLiteralLike(flags) && flags.text === "r") ? undefined : local;
-  });
-  return writing.length > 0;
+function importedName(node: ESTree.ImportDeclarationSpecifier): string | undefined {
+  if (node.type !== "ImportSpecifier" || node.imported.type !== "Identifier") return undefined;
+  return node.imported.name.replace(/Sync$/, "");
 }

@@ -1,29 +1,49 @@
-/** Two folders that import each other can be neither read nor changed alone. */
+/** Which folders of one package may import each other. */
 import { dirname, join } from "node:path/posix";
-import { importsOf, type Source } from "./source.ts";
+import type { ESTree, Visitor } from "@oxlint/plugins";
+import { type Checked, type Rule, stringIn } from "./source.ts";
 
-/**
- * Returns each pair of folders that import each other, with an example. Files directly in `src/` may import any folder, and so
- * may tests.
- */
-export function twoWayFolders(sources: readonly Source[]): string[] {
-  const imports = new Map<string, string>();
-  for (const source of sources.filter(({ isTest }) => !isTest)) {
-    for (const { module, line } of importsOf(source)) {
-      const [from, to] = [folderOf(source.path), folderOf(join(dirname(source.path), module))];
-      if (!module.startsWith(".") || from === undefined || to === undefined || from === to) continue;
-      imports.set(`${from} → ${to}`, `${source.path}:${line} imports ${module}`);
-    }
-  }
-  return [...imports].flatMap(([way, example]) => {
-    const [from = "", to = ""] = way.split(" → ");
-    const back = imports.get(`${to} → ${from}`);
-    if (back === undefined || from > to) return [];
-    return [`${from} and ${to} import each other, so move a file: ${example}, and ${back}`];
+/** An example for each `from → to` that this run of the linter has seen. */
+const seen = new Map<string, string>();
+
+/** Two folders that import each other can be neither read nor changed alone. Tests, and files directly in `src/`, are free. */
+export const foldersImportOneWay: Rule = (file) => {
+  const from = folderOf(file.path);
+  if (file.isTest || from === undefined) return undefined;
+  return onRelativeImport(file, (node, target) => {
+    const to = folderOf(target);
+    if (to === undefined || to === from) return;
+    seen.set(`${from} → ${to}`, `${file.path} imports ${target}`);
+    const back = seen.get(`${to} → ${from}`);
+    if (back !== undefined) file.report(node, `Move a file, because ${from} and ${to} import each other: ${back}.`);
   });
+};
+
+export const featuresStayApart: Rule = (file) =>
+  onRelativeImport(file, (node, target) => {
+    if (featureOf(target) === undefined || featureOf(target) === featureOf(file.path)) return;
+    file.report(node, "A feature must be removable, so move what both need to a package.");
+  });
+
+function onRelativeImport({ path }: Checked, visit: (node: ESTree.Node, target: string) => void): Visitor {
+  const check = (node: ESTree.Node): void => {
+    const source = "source" in node ? node.source : null;
+    const module = stringIn(source);
+    if (module?.startsWith(".") === true) visit(node, join(dirname(path), module));
+  };
+  return {
+    ImportDeclaration: check,
+    ImportExpression: check,
+    ExportNamedDeclaration: check,
+    ExportAllDeclaration: check,
+  };
 }
 
 /** The first folder below `src/` or below a feature; undefined for a file directly in it. */
 function folderOf(path: string): string | undefined {
   return /^(packages\/features\/src\/[^/]+|(?!packages\/features).*?\/src)\/[^/]+(?=\/)/.exec(path)?.[0];
+}
+
+function featureOf(path: string): string | undefined {
+  return /^packages\/features\/src\/([^/]+)\//.exec(path)?.[1];
 }

@@ -1,6 +1,6 @@
 /** Product code asks `replica.may` whether it can trust its data, so that no caller invents a formula of its own. */
-import ts from "typescript";
-import { findInTree, type Rule } from "./source.ts";
+import type { ESTree } from "@oxlint/plugins";
+import type { Rule } from "./source.ts";
 
 const PRODUCT = /^(packages|regional|global)\//;
 /** These measure the signals, or turn them into the state. */
@@ -21,41 +21,33 @@ const SIGNALS: readonly (readonly [signal: RegExp, readers?: RegExp])[] = [
 
 const TABLE = "packages/base/src/replica-state.ts";
 
-export const replicaHasOneState: Rule = (source) => {
-  if (source.isTest || !PRODUCT.test(source.path) || OWNERS.test(source.path)) return [];
-  const forbidden = SIGNALS.flatMap(([signal, readers]) => (readers?.test(source.path) === true ? [] : signal));
-  return findInTree(source, (node) => {
-    if (isLogical(node) && asksReplica(node.left) && asksReplica(node.right))
-      return `add an action to ${TABLE}, instead of combining two questions about the replica`;
-    const read = propertyReadBy(node);
-    if (read === undefined || !forbidden.some((signal) => signal.test(read))) return undefined;
-    return `call replica.may with an action of ${TABLE}, instead of reading ${read}`;
-  });
+const QUESTION = /replica\??\.(may|is|staleSinceMs)\b|\bstaleMsOf\b/i;
+
+export const replicaHasOneState: Rule = ({ path, isTest, text, report }) => {
+  if (isTest || !PRODUCT.test(path) || OWNERS.test(path)) return undefined;
+  const forbidden = SIGNALS.flatMap(([signal, readers]) => (readers?.test(path) === true ? [] : signal));
+  const check = (owner: ESTree.Node | null | undefined, property: ESTree.Node): void => {
+    const read = `${lastName(owner)}.${lastName(property)}`;
+    if (forbidden.some((signal) => signal.test(read)))
+      report(property, `Call replica.may with an action of ${TABLE}, instead of reading ${read}.`);
+  };
+  return {
+    MemberExpression: ({ object, property }) => check(object, property),
+    ObjectPattern({ properties, parent }) {
+      const owner = parent.type === "Property" ? parent.key : parent.type === "VariableDeclarator" ? parent.init : null;
+      for (const property of properties) if (property.type === "Property") check(owner, property.key);
+    },
+    LogicalExpression(node) {
+      if (node.operator !== "??" && [node.left, node.right].every(({ range }) => QUESTION.test(text.slice(...range))))
+        report(node, `Add an action to ${TABLE}, instead of combining two questions about the replica.`);
+    },
+  };
 };
 
-/** Returns `owner.property` for both `a.owner.property` and `const { property } = a.owner`. */
-function propertyReadBy(node: ts.Node): string | undefined {
-  if (ts.isPropertyAccessExpression(node)) return `${lastName(node.expression)}.${node.name.text}`;
-  if (!ts.isBindingElement(node) || !ts.isObjectBindingPattern(node.parent)) return undefined;
-  const holder = node.parent.parent;
-  const owner = ts.isBindingElement(holder) ? holder.propertyName : holder.initializer;
-  return `${lastName(owner)}.${lastName(node.propertyName ?? node.name)}`;
-}
-
-function lastName(node: ts.Node | undefined): string {
-  if (node === undefined) return "";
-  if (ts.isCallExpression(node)) return lastName(node.expression);
-  if (ts.isPropertyAccessExpression(node)) return node.name.text;
-  return ts.isIdentifier(node) ? node.text : "";
-}
-
-function isLogical(node: ts.Node): node is ts.BinaryExpression {
-  if (!ts.isBinaryExpression(node)) return false;
-  const { kind } = node.operatorToken;
-  return kind === ts.SyntaxKind.AmpersandAmpersandToken || kind === ts.SyntaxKind.BarBarToken;
-}
-
-function asksReplica(node: ts.Node): boolean {
-  if (/replica\.(may|is|staleSinceMs)$/i.test(propertyReadBy(node) ?? "")) return true;
-  return lastName(node) === "staleMsOf" || ts.forEachChild(node, asksReplica) === true;
+function lastName(node: ESTree.Node | null | undefined): string {
+  if (node?.type === "CallExpression") return lastName(node.callee);
+  if (node?.type === "ChainExpression") return lastName(node.expression);
+  if (node?.type === "MemberExpression") return lastName(node.property);
+  if (node?.type === "PrivateIdentifier") return `#${node.name}`;
+  return node?.type === "Identifier" ? node.name : "";
 }

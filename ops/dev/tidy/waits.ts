@@ -1,6 +1,6 @@
 /** A test that waits for a condition gives a busy computer enough time. A promised delay is asserted by a call of its own. */
-import ts from "typescript";
-import { findInTree, type Rule } from "./source.ts";
+import type { ESTree } from "@oxlint/plugins";
+import type { Rule } from "./source.ts";
 
 /** As in `until` of the test kit, and for `expect.poll` in vitest.config.ts. */
 const PATIENCE_MS = 20_000;
@@ -11,23 +11,25 @@ const WAITS: Readonly<Record<string, readonly [at: number, usualMs: number]>> = 
   "vi.waitFor": [1, 1000],
 };
 
-export const waitsArePatient: Rule = (source) => {
-  if (!source.isTest || source.path === "ops/testkit/src/until.test.ts") return [];
-  return findInTree(source, (node) => {
-    if (!ts.isCallExpression(node)) return undefined;
-    const name = node.expression.getText(source.file);
-    const wait = Object.hasOwn(WAITS, name) ? WAITS[name] : undefined;
-    if (wait === undefined || timeIn(node.arguments[wait[0]], wait[1]) >= PATIENCE_MS) return undefined;
-    return `let ${name} wait for at least ${PATIENCE_MS} ms, and assert a promised delay with expectWithin`;
-  });
+export const waitsArePatient: Rule = ({ path, isTest, text, report }) => {
+  if (!isTest || path === "ops/testkit/src/until.test.ts") return undefined;
+  return {
+    CallExpression(node) {
+      const name = text.slice(...node.callee.range);
+      const wait = Object.hasOwn(WAITS, name) ? WAITS[name] : undefined;
+      if (wait === undefined || timeIn(node.arguments[wait[0]], wait[1]) >= PATIENCE_MS) return;
+      report(node, `Let ${name} wait for at least ${PATIENCE_MS} ms, and assert a promised delay with expectWithin.`);
+    },
+  };
 };
 
 /** A time that is not written as a number counts as long enough. */
-function timeIn(argument: ts.Expression | undefined, usualMs: number): number {
+function timeIn(argument: ESTree.Node | undefined, usualMs: number): number {
   if (argument === undefined) return usualMs;
-  if (ts.isNumericLiteral(argument)) return Number(argument.text);
-  if (!ts.isObjectLiteralExpression(argument)) return Infinity;
-  const timeout = argument.properties.find(({ name }) => name?.getText() === "timeout");
-  if (timeout === undefined) return usualMs;
-  return ts.isPropertyAssignment(timeout) ? timeIn(timeout.initializer, usualMs) : Infinity;
+  if (argument.type === "Literal") return Number(argument.value);
+  if (argument.type !== "ObjectExpression") return Infinity;
+  const timeout = argument.properties
+    .filter((it) => it.type === "Property")
+    .find(({ key }) => key.type === "Identifier" && key.name === "timeout");
+  return timeIn(timeout?.value, usualMs);
 }

@@ -26,7 +26,7 @@ class Tiers {
   bytes = 0;
   rowsRead = 0;
   /** Fails the requests of audits for which it returns true. */
-  fails: (asked: AuditRequest) => boolean = () => false;
+  isFailing: (asked: AuditRequest) => boolean = () => false;
   #nowMs = 0;
   #due: { readonly atMs: number; readonly input: PublisherInput }[] = [];
 
@@ -76,7 +76,7 @@ class Tiers {
   }
 
   #answer(asked: AuditRequest): PublisherInput {
-    if (this.fails(asked)) return { kind: "index-failed" };
+    if (this.isFailing(asked)) return { kind: "index-failed" };
     if (asked.kind === "read-sums") {
       const sums = { rows: this.fib.appCountIn("iad"), sums: this.fib.bucketChecksumsOf("iad", asked.count) };
       this.bytes += JSON.stringify(sums).length;
@@ -125,7 +125,7 @@ test("an index of an earlier generation is renewed in rounds, although every sec
   const tiers = new Tiers(1000, SMALL_ROUNDS);
   for (const [app, cls] of tiers.apps) tiers.index(app, cls, 1);
   let requests = 0;
-  tiers.fails = () => requests++ % 2 === 0;
+  tiers.isFailing = () => requests++ % 2 === 0;
   tiers.start();
   tiers.run(20 * auditMs);
   expect([tiers.publisher.counts.repaired, tiers.rowsRead]).toEqual([1000, 1000]);

@@ -91,7 +91,7 @@ export async function samplesOf(
   store: ObjectStore,
   listed: readonly StoredObject[],
 ): Promise<{ key: string; stored: Uint8Array }[]> {
-  const samples = [];
+  const samples: { key: string; stored: Uint8Array }[] = [];
   // Skip the data chunks (`CONTENT_NAMED`). A chunk looks the same in a signed and an unsealed store, so it cannot show
   // whether the store is sealed. Neither can a move marker.
   const records = listed.filter(({ key }) => !CONTENT_NAMED.test(key) && !CLUSTER_MOVE_MARKER.test(key));

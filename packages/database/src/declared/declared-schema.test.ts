@@ -47,7 +47,7 @@ function open() {
   const write = (...statements: Statement[]): readonly number[] => {
     const tried = replica.canRunOnMainThread(statements) ? undefined : trials.run(statements);
     const [outcome] = replica.commit([{ kind: "statements", statements: tried?.statements ?? statements }], 1000);
-    if (outcome?.ok !== true) throw outcome?.error;
+    if (outcome?.ok !== true) throw outcome?.error ?? new Error("no outcome");
     return (tried ?? outcome).rowsAffected;
   };
   write(...ROWS.map((sql) => statementOf(sql)));

@@ -1,5 +1,5 @@
 /** Row ownership: which worker may write a row, how a row changes its owner, and which conflicts are reported. */
-import { type Handoff, must, type SqlValue, type Write } from "@patina/base";
+import { type Handoff, must, type Write } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.ts";
 import { takeImage } from "../files/image.ts";
@@ -233,7 +233,7 @@ describe("a change of owner", () => {
     const ask = (...handoffs: Handoff[]): string => codeOf(commit(a, { kind: "handoffs", handoffs }));
     expect(ask(...all, { table: "pairs", key: [3n, "z"], to: "b" })).toBe("row-absent");
     for (const key of [[1n], [1n, "x", "y"], { a: 1n }, { a: 1n, c: "x" }, [1n, null]]) {
-      expect(ask({ table: "pairs", key: key as SqlValue[], to: "b" })).toBe("bad-request");
+      expect(ask({ table: "pairs", key, to: "b" })).toBe("bad-request");
     }
     expect(ask(must(all[0], "one"), must(all[0], "one"))).toBe("bad-request");
     expect(ask({ table: "free", key: ["x"], to: "b" })).toBe("bad-request");

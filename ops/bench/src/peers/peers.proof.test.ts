@@ -34,7 +34,3 @@ async function stopped(file: string, peer: string): Promise<string> {
 test("the process ends after measuring etcd", needs("etcd"), async () => {
   expect(await stopped("etcd", "EtcdCluster")).toBe("ended\n");
 });
-
-test("the process ends after measuring NATS", needs("nats-server"), async () => {
-  expect(await stopped("nats", "NatsCluster")).toBe("ended\n");
-});

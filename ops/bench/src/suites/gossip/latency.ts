@@ -1,13 +1,12 @@
 /**
  * Measures the time from a write at one agent until a client sees it at another one. Three secured agents on loopback are
- * compared with etcd and NATS, whose servers do not encrypt their traffic, and with a pipeline of only Node and SQLite. The
+ * compared with etcd, whose servers do not encrypt their traffic, and with a pipeline of only Node and SQLite. The
  * agents count the bytes sent per change.
  */
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { type Delivery, LOST_AFTER_MS, pacedLatencies, within } from "../../pacing.ts";
 import { ETCD_SERVER, EtcdCluster } from "../../peers/etcd.ts";
-import { NATS_SERVER, NatsCluster } from "../../peers/nats.ts";
 import { MinimalPipeline } from "../../subjects/minimal-pipeline.ts";
 import { RealAgents } from "../../subjects/real-agents.ts";
 import { type Figure, figure, type Measured, unmeasured } from "../../report.ts";
@@ -44,11 +43,6 @@ export async function latencyFigures({ isQuick, dir, rng }: SuiteOptions): Promi
       closing.push(() => etcd.stop());
       peers.push({ name: "etcd put → watched at another", deliver: (n) => etcd.deliver(n) });
     }
-    if (isInstalled(NATS_SERVER)) {
-      const nats = await NatsCluster.start(dir, VALUE_BYTES);
-      closing.push(() => nats.stop());
-      peers.push({ name: "NATS KV put → watched at another", deliver: (n) => nats.deliver(n) });
-    }
     for (const each of [{ name: AGENTS, deliver: (n: number) => agents.deliver(n) }, ...peers])
       await warmUp(each, warmUps);
     const figures: Figure[] = [];
@@ -57,7 +51,7 @@ export async function latencyFigures({ isQuick, dir, rng }: SuiteOptions): Promi
       const measured = await interleave(paced.turns(seconds), { rounds, rng });
       figures.push(...paced.figures(measured));
     }
-    return [...figures, ...absentPeers()];
+    return isInstalled(ETCD_SERVER) ? figures : [...figures, unmeasured(`${ETCD_SERVER}: absent`)];
   } finally {
     for (const close of closing.reverse()) await close();
   }
@@ -124,8 +118,4 @@ class PacedContenders {
       figure({ name: `sent per ${VALUE_BYTES}-byte change by three agents, at ${this.#rate}/s`, ...wire }),
     ];
   }
-}
-
-function absentPeers(): Figure[] {
-  return [ETCD_SERVER, NATS_SERVER].filter((name) => !isInstalled(name)).map((name) => unmeasured(`${name}: absent`));
 }

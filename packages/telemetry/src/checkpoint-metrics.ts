@@ -2,7 +2,7 @@
  * Registers the Prometheus metrics for a cluster's backups (_checkpoints_): how old they are, whether they have passed
  * a test restore (a _drill_), and how often work on them has failed.
  */
-import { Counter, Gauge, type Registry } from "prom-client";
+import { Counter, Gauge, type Registry } from "@prometheus-io/client";
 
 /** The state of the cluster's checkpoints. An age is infinite if there is no such checkpoint. */
 export interface CheckpointStats {

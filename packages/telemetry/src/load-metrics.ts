@@ -3,7 +3,7 @@
  * is, how much disk space is free, and how busy and how large the process is.
  */
 import { stat, statfs } from "node:fs/promises";
-import { Gauge, Histogram, type Registry } from "prom-client";
+import { Gauge, Histogram, type Registry } from "@prometheus-io/client";
 import { LoopDelay } from "./loop-delay.ts";
 
 /** In seconds. They range from a response served from memory to a request that times out. */

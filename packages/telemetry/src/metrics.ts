@@ -4,7 +4,7 @@
  * have a fixed set of values, and never name nodes, tables or SQL, so the number of series stays bounded.
  */
 import type { AgentEvent, Effect, Input } from "@patina/replication";
-import { Counter, Gauge, Registry } from "prom-client";
+import { Counter, Gauge, Registry } from "@prometheus-io/client";
 import { addCheckpointMetrics, type CheckpointStats } from "./checkpoint-metrics.ts";
 import { addProcessGauges, addDiskGauges, addRequestMetrics } from "./load-metrics.ts";
 import { addReplicaGauges, type ReplicaSources } from "./replica-gauges.ts";

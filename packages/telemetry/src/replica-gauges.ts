@@ -4,7 +4,7 @@
  */
 import type { ReplicaState } from "@patina/base";
 import type { Agent } from "@patina/replication";
-import { Gauge, type Registry } from "prom-client";
+import { Gauge, type Registry } from "@prometheus-io/client";
 
 export interface ReplicaSources {
   readonly upMs: () => number;

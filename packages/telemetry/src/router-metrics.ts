@@ -2,7 +2,7 @@
  * Defines the Prometheus metrics for app lookups. `RouterMetrics` covers a router's results, its requests to regions,
  * and its map of apps. The functions at the end cover any agent's subscriptions, and the health of a region's machines.
  */
-import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { Counter, Gauge, Histogram, type Registry } from "@prometheus-io/client";
 import { LATENCY_BUCKETS } from "./load-metrics.ts";
 import { Tally } from "./tally.ts";
 

@@ -2,7 +2,7 @@
  * Registers the Prometheus gauges for an agent's certificates and keys, with which operators can alert on an expiry or
  * follow a key rotation. `AgentMetrics` adds them only if the cluster uses encryption.
  */
-import { Gauge, type Registry } from "prom-client";
+import { Gauge, type Registry } from "@prometheus-io/client";
 
 export interface SecurityStatus {
   /** When this node's certificate expires, and when the first of its CAs does, in Unix ms. */

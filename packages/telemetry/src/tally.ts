@@ -3,7 +3,7 @@
  * validates and hashes the label on every increment, so this class counts in a plain map, and passes on the totals at
  * each scrape.
  */
-import { Counter, type Registry } from "prom-client";
+import { Counter, type Registry } from "@prometheus-io/client";
 
 export class Tally {
   readonly #unscraped = new Map<string, number>();

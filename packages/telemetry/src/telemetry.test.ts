@@ -2,7 +2,7 @@
 import { FRESH } from "@patina/replication";
 import { AppError, type Change, CURRENT_REPLICA, Ranges, replicaStateOf } from "@patina/base";
 import type { AgentEvent, Effect } from "@patina/replication";
-import { Registry } from "prom-client";
+import { Registry } from "@prometheus-io/client";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Logger, logEvent } from "./log.ts";
 import { AgentMetrics } from "./metrics.ts";

@@ -6,7 +6,7 @@
 import { isUpFor, messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";
 import { monotonicMs } from "@patina/system";
-import { Counter } from "prom-client";
+import { Counter } from "@prometheus-io/client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.ts";
 import { createLoopbackRewriter } from "../own-name.ts";

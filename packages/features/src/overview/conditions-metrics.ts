@@ -16,7 +16,7 @@ import {
   tallyOf,
   flattenFindings,
 } from "@patina/health";
-import { Gauge } from "prom-client";
+import { Gauge } from "@prometheus-io/client";
 import type { FleetOverview, RegionUnhealthyApps } from "../overview-documents.ts";
 import { COUNT_EVERY_MS, REPORTED_FOR_MS } from "./down-apps-metrics.ts";
 import { CachedRequest } from "./latest.ts";

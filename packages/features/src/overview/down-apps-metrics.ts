@@ -4,7 +4,7 @@
  * fleet has no routers.
  */
 import type { Daemon } from "@patina/daemon";
-import { Gauge } from "prom-client";
+import { Gauge } from "@prometheus-io/client";
 import { lazy } from "../on-demand.ts";
 import type { FleetSource } from "./fleet-source.ts";
 import { CachedRequest } from "./latest.ts";

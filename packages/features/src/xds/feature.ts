@@ -4,7 +4,7 @@
  * is present. Manual: ops/guide/integrate/xds.md.
  */
 import { addressSchema, type Feature } from "@patina/daemon";
-import { Counter, Gauge } from "prom-client";
+import { Counter, Gauge } from "@prometheus-io/client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.ts";
 import { createLoopbackRewriter } from "../own-name.ts";

@@ -9,7 +9,7 @@ import { asAppError, matchesApp } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { systemClock } from "@patina/view-io";
 import { newNodeId } from "@patina/system";
-import type { Counter, Gauge } from "prom-client";
+import type { Counter, Gauge } from "@prometheus-io/client";
 import type { Assignments } from "./assignments.ts";
 import { Conversation } from "./conversation.ts";
 import { framed, FrameReader } from "./frames.ts";

@@ -14,8 +14,6 @@ const ENTRIES = { regional: "main", global: "main", "ops/cli": "main", "packages
 const COMMAND_ENTRY = "ops/cli/src/main.ts";
 /** A bundler cannot follow the usual form of this module. */
 const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js") };
-/** The library for proxies loads this only for a kind of login that Patina does not ask for. */
-const ABSENT = ["kerberos"];
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
 const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
 /**
@@ -71,7 +69,6 @@ async function bundle() {
     tsconfig: false,
     logLevel: "warn",
     resolve: { alias: ALIAS },
-    external: ABSENT,
     treeshake: TREESHAKE,
   };
   const built = new Map();

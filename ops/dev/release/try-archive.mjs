@@ -8,7 +8,7 @@ const WITHIN_MS = 120_000;
 const FLEET = "--fleet patina-fleet --region iad";
 const ENDPOINTS = "curl --silent --unix-socket /var/lib/patina/iad/api.sock http://localhost/v1/apps/web/endpoints";
 /** Only an S3 store loads these libraries, so an agent's start would not show that one of their files is missing. */
-const LOAD_S3 = `cd /opt/patina && ./node -e 'require("@aws-sdk/core/client"); require("@aws-sdk/client-s3")'`;
+const LOAD_S3 = `cd /opt/patina && ./node -e 'require("@aws-sdk/client-s3")'`;
 
 export async function tryArchive(archive) {
   const [install, upgrade] = manualBlocks("operate/install#Packages", "sh").map((block) =>

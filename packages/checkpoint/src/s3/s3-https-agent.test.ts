@@ -52,6 +52,13 @@ test.each([
   expect(await storeAt(company.localEndpoint).list("")).toEqual([]);
 });
 
+test.each(["127.0.0.1", "localhost"])("a proxy at https://%s needs a certificate of the host's CAs", async (host) => {
+  vi.stubEnv("HTTPS_PROXY", company.secureProxy.replace("127.0.0.1", host));
+  await expect(storeAt(company.endpoint).list("")).rejects.toThrow(/through the proxy .*certificate/);
+  vi.stubEnv("SSL_CERT_FILE", authority);
+  expect(await storeAt(company.endpoint).list("")).toEqual([]);
+});
+
 test("requests share a tunnel", async () => {
   vi.stubEnv("SSL_CERT_FILE", authority);
   const [store, before] = [storeAt(company.endpoint), connections];

@@ -1,71 +1,74 @@
 /**
  * The HTTP agent (Node's connection pool, not a Patina agent) for the S3 client's HTTPS connections. Like other
  * programs on the host, it uses the proxy in `HTTPS_PROXY`, and trusts the host's CAs. It chooses the proxy for each
- * request, because the SDK also contacts other servers to get a role's credentials.
+ * connection, because the SDK also contacts other servers to get a role's credentials.
+ *
+ * Node's own option `proxyEnv` would apply one proxy to all servers, and check an `https://` proxy's certificate
+ * without the host's CAs.
  */
-import type { Agent as HttpAgent, ClientRequest } from "node:http";
-import { Agent as HttpsAgent } from "node:https";
-import type { Socket } from "node:net";
+import { once } from "node:events";
+import { type IncomingMessage, request as plainRequest } from "node:http";
+import { Agent, type RequestOptions, request as secureRequest } from "node:https";
+import { isIP, isIPv6, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { ConnectionOptions } from "node:tls";
+import { callbackify } from "node:util";
 import { messageOf } from "@patina/base";
 import { forFirstRequest, hostCaContext, hostSettings } from "@patina/system";
-import { Agent, type AgentConnectOpts } from "agent-base";
-import { HttpsProxyAgent } from "https-proxy-agent";
 import { proxyFor } from "./proxy-choice.ts";
 import { ProxyRefusedError, ProxyUnreachableError } from "./request-errors.ts";
 import type { S3Limits } from "./s3-limits.ts";
 
-const DIRECT = "direct";
-
 export class S3HttpsAgent extends Agent {
-  readonly #limits: S3Limits;
-  /** One connection pool for each proxy URL, and one under `DIRECT`. */
-  readonly #pools = new Map<string, HttpAgent>();
+  readonly #connectMs: number;
 
-  constructor(limits: S3Limits) {
-    super({ keepAlive: true });
-    this.#limits = limits;
+  constructor({ concurrency, connectMs }: S3Limits) {
+    super({ keepAlive: true, maxSockets: concurrency });
+    this.#connectMs = connectMs;
   }
 
-  override connect(_request: ClientRequest, options: AgentConnectOpts): HttpAgent {
-    const proxy = proxyFor(options.host ?? "", options.port, hostSettings());
-    const key = proxy?.href ?? DIRECT;
-    const pool = this.#pools.get(key) ?? this.#open(proxy);
-    this.#pools.set(key, pool);
-    return pool;
-  }
-
-  override destroy(): void {
-    for (const pool of this.#pools.values()) pool.destroy();
-    super.destroy();
-  }
-
-  #open(proxy: URL | undefined): HttpAgent {
-    const { concurrency, connectMs } = this.#limits;
-    const options = { keepAlive: true, maxSockets: concurrency, secureContext: hostCaContext() };
-    // The SDK's own timeout fails the request, but would leave the connection to an unresponsive proxy open.
-    return proxy === undefined
-      ? new HttpsAgent(options)
-      : new ProxyTunnelAgent(proxy, { ...options, timeout: connectMs });
+  override createConnection(
+    options: RequestOptions,
+    done: (error: Error | null, socket: Duplex) => void,
+  ): Duplex | undefined {
+    const [host, port] = [options.host ?? "", Number(options.port)];
+    const secure = (over: ConnectionOptions): Socket =>
+      super.createConnection({ ...options, ...over, secureContext: hostCaContext() } as RequestOptions) as Socket;
+    const proxy = proxyFor(host, port, hostSettings());
+    if (proxy === undefined) return secure({});
+    const target = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
+    const tunnel = async (): Promise<Socket> =>
+      forFirstRequest(secure({ socket: await openTunnel(proxy, target, this.#connectMs) }));
+    callbackify(tunnel)(done);
+    return undefined;
   }
 }
 
-/**
- * Reports a proxy's errors as such. The library passes a proxy's 403 on as the server's response, which would be blamed
- * on the store's credentials.
- */
-class ProxyTunnelAgent extends HttpsProxyAgent<string> {
-  override async connect(request: ClientRequest, options: AgentConnectOpts): Promise<Socket> {
-    const { host: proxy } = this.proxy; // Messages name only the host, because the URL may contain a password.
-    let status = 0;
-    // The library emits this event with the proxy's response to CONNECT, before `super.connect` resolves.
-    request.once("proxyConnect", ({ statusCode }: { statusCode: number }) => (status = statusCode));
-    const secured = { ...options, secureContext: hostCaContext() };
-    const socket = await super.connect(request, secured).catch((thrown: unknown) => {
-      throw new ProxyUnreachableError(`${proxy}: ${messageOf(thrown)}`);
-    });
-    if (status === 200) return forFirstRequest(socket);
-    socket.destroy();
-    const answer = `${proxy} answers ${status} for ${options.host}:${options.port}`;
-    throw status >= 500 ? new ProxyUnreachableError(answer) : new ProxyRefusedError(answer);
-  }
+/** Asks the proxy for a connection to `target`. Messages name only the proxy's host, because its URL may contain a password. */
+async function openTunnel(proxy: URL, target: string, withinMs: number): Promise<Socket> {
+  const login = `${decodeURIComponent(proxy.username)}:${decodeURIComponent(proxy.password)}`;
+  const authorization =
+    login === ":" ? {} : { "proxy-authorization": `Basic ${Buffer.from(login).toString("base64")}` };
+  const options = {
+    method: "CONNECT",
+    path: target,
+    headers: { host: target, connection: "keep-alive", ...authorization },
+    agent: false,
+    secureContext: hostCaContext(),
+    // Without this, Node would check the proxy's certificate against the header `host`, which names the store.
+    servername: isIP(proxy.hostname.replace(/^\[|\]$/g, "")) === 0 ? proxy.hostname : "",
+    // The SDK's own timeout fails the request, but would leave the connection to an unresponsive proxy open.
+    timeout: withinMs,
+  };
+  const request = (proxy.protocol === "https:" ? secureRequest : plainRequest)(proxy.origin, options).end();
+  const giveUp = (): void => void request.destroy(new Error(`no answer within ${withinMs} ms`));
+  request.once("timeout", giveUp);
+  const [{ statusCode = 0 }, socket] = (await once(request, "connect").catch((thrown: unknown) => {
+    throw new ProxyUnreachableError(`${proxy.host}: ${messageOf(thrown)}`);
+  })) as [IncomingMessage, Socket];
+  request.off("timeout", giveUp);
+  if (statusCode === 200) return socket.setTimeout(0);
+  socket.destroy();
+  const answer = `${proxy.host} answers ${statusCode} for ${target}`;
+  throw statusCode >= 500 ? new ProxyUnreachableError(answer) : new ProxyRefusedError(answer);
 }

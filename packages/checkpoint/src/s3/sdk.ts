@@ -4,15 +4,10 @@
  */
 import { createRequire } from "node:module";
 import type * as S3 from "@aws-sdk/client-s3";
-import type * as Core from "@aws-sdk/core/client";
 
 const load = createRequire(import.meta.url);
 let sdk: typeof S3 | undefined;
 
 export function s3Sdk(): typeof S3 {
-  if (sdk !== undefined) return sdk;
-  // The SDK warns every process that its releases of 2027 need a newer Node. Users cannot act on that, since Patina
-  // pins its Node version.
-  (load("@aws-sdk/core/client") as typeof Core).state.warningEmitted = true;
-  return (sdk = load("@aws-sdk/client-s3") as typeof S3);
+  return (sdk ??= load("@aws-sdk/client-s3") as typeof S3);
 }

@@ -15,6 +15,8 @@ export interface CompanyNetwork {
   readonly localEndpoint: string;
   /** The proxy's URL, with the password that it wants. */
   readonly proxy: string;
+  /** The same proxy behind TLS, with a certificate that is valid for `localhost` and 127.0.0.1, but not for the store. */
+  readonly secureProxy: string;
   /** The certificate of the authority, as PEM. */
   readonly authority: string;
   /** The IP addresses that have called the proxy. */
@@ -51,17 +53,23 @@ export async function startCompanyNetwork(store: string, proxyIp = "127.0.0.1"):
     else socket.end();
   });
   const proxyPort = await listen(proxy, proxyIp);
+  const ofProxy = await issuer.pair(authority, { node: "1".repeat(32), hosts: ["localhost", "127.0.0.1"] });
+  const secureProxy = createSecureServer({ cert: ofProxy.certificate, key: ofProxy.key }, (socket) =>
+    relay(socket, proxyIp, proxyPort),
+  );
+  const securePort = await listen(secureProxy, "127.0.0.1");
   const inherited = Object.entries(process.env).filter(([name]) => /^(https|no)_proxy$/i.test(name));
   for (const [name] of inherited) delete process.env[name];
   return {
     endpoint: `https://${STORE_NAME}`,
     localEndpoint: `https://127.0.0.1:${frontPort}`,
     proxy: `http://patina:se%40cret@${proxyIp}:${proxyPort}`,
+    secureProxy: `https://patina:se%40cret@127.0.0.1:${securePort}`,
     authority: authority.certificate,
     callers,
     stop: () => {
       Object.assign(process.env, Object.fromEntries(inherited));
-      for (const server of [front, proxy]) server.close();
+      for (const server of [front, proxy, secureProxy]) server.close();
       for (const socket of sockets) socket.destroy();
     },
   };

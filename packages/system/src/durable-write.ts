@@ -14,7 +14,6 @@ import {
   readdirSync,
   renameSync,
   rmSync,
-  unlinkSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -59,11 +58,8 @@ export function makeDirectoryDurably(path: string, mode?: number): void {
 
 /** Removes a file, a link or a directory with its content. A missing path costs no sync. */
 export function removeDurably(path: string): void {
-  const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found === undefined) return;
-  // In some versions of Node, `rmSync` leaves a link whose target is missing.
-  if (found.isSymbolicLink()) unlinkSync(path);
-  else rmSync(path, { recursive: true, force: true });
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  rmSync(path, { recursive: true, force: true });
   syncToDisk(dirname(path));
 }
 

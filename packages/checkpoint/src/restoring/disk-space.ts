@@ -40,8 +40,8 @@ const FUSE = 0x65735546;
 const FUSE_BLOCK_BYTES = 4096;
 
 /**
- * Returns the free space of a file system. Free blocks are counted in units of `frsize`, which older releases of Node
- * do not report. `bsize` has the same value on local disks, ZFS and NFS. On virtiofs, however, it is the transfer size,
+ * Returns the free space of a file system. Free blocks are counted in units of `frsize`, which Node.js 26.0
+ * does not report. `bsize` has the same value on local disks, ZFS and NFS. On virtiofs, however, it is the transfer size,
  * which is 256 times larger.
  */
 export function freeBytes(facts: Pick<StatsFs, "type" | "bavail" | "bsize"> & { readonly frsize?: number }): number {

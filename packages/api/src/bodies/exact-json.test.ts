@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { defaultBulkLimits } from "./bulk-limits.ts";
-import { LongNumber, parseExactly, parseStatementsExactly, stringifyExactly } from "./exact-json.ts";
+import { LongNumber, parseExactly, parseKeepingReals, parseStatementsExactly, stringifyExactly } from "./exact-json.ts";
 import { addObjectRoutes } from "../routes/object-routes.ts";
 import { problemResponse } from "../problem.ts";
 import { parseStatement } from "./statement.ts";
@@ -22,6 +22,8 @@ test.each([
   ['"9007199254740993"', "9007199254740993"],
   [String.raw`["\\", 9007199254740993, "\":9007199254740993,"]`, ["\\", 9007199254740993n, '":9007199254740993,']],
   ['{"a":[{"b" : 9007199254740993 }],"c":9007199254740995}', { a: [{ b: 9007199254740993n }], c: 9007199254740995n }],
+  [String.raw`["\udbff12",9007199254740993]`, ["\udbff12", 9007199254740993n]],
+  ['{"a":9007199254740993,"a":"1","b":"1","b":9007199254740993}', { a: "1", b: 9007199254740993n }],
 ])("%s is read as it is", (text, value) => {
   expect(parseExactly(text)).toEqual(value);
 });
@@ -34,6 +36,33 @@ test.each([
   "+9007199254740993",
 ])("%s is no JSON", (text) => {
   expect(() => parseExactly(text)).toThrow(SyntaxError);
+});
+
+test("a string is written as a string, whatever it begins with", () => {
+  expect(stringifyExactly(["\udbff12", 9007199254740993n])).toBe(String.raw`["\udbff12",9007199254740993]`);
+});
+
+test("each number gets the text that JSON.parse shows to a reviver", async () => {
+  const number = fc.stringMatching(/^-?(0|[1-9]\d{0,20})(\.\d{1,20})?([eE][+-]?\d{1,3})?$/);
+  const piece = fc.oneof(number, fc.constantFrom("\udbff", "\\", '"', ",", "]", "__proto__"));
+  const string = fc.array(piece, { maxLength: 2 }).map((pieces) => JSON.stringify(pieces.join("")));
+  const { json } = fc.letrec<{ json: string }>((tie) => ({
+    json: fc.oneof(
+      { depthSize: "small" },
+      number,
+      string,
+      fc.array(tie("json")).map((items) => `[${items.join()}]`),
+      fc.array(fc.tuple(string, tie("json"))).map((pairs) => `{${pairs.map((pair) => pair.join(":")).join()}}`),
+    ),
+  }));
+  const isSame = fc.property(json, (text) => {
+    for (const parse of [parseExactly, parseStatementsExactly, parseKeepingReals]) {
+      const eachAlone = (_: string, it: unknown, { source = "" }: { source?: string } = {}): unknown =>
+        typeof it === "number" ? (parse(`[${source}]`) as unknown[])[0] : it;
+      expect(parse(`[${text}]`)).toEqual(JSON.parse(`[${text}]`, eachAlone));
+    }
+  });
+  await fc.assert(isSame, { numRuns: 500 });
 });
 
 test("every written value is read back", async () => {

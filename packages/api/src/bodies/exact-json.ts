@@ -3,13 +3,9 @@
  * integers beyond 2^53, so two rows with such ids would become one, and it reads 1e999 as infinity. Here, such an
  * integer becomes a `bigint` if it fits into 64 bits, and any other number that would change keeps its text.
  *
- * These numbers pass through `JSON.parse` as strings. For `[9007199254740993]`, the steps are:
- *
- * 1. _Mark_ the number in the text, which gives `["<MARK>9007199254740993"]`.
- * 2. Parse the marked text.
- * 3. _Unmark_ the string in the result, which gives `[9007199254740993n]`.
- *
- * Writing takes the same steps in reverse.
+ * A text with such a number is parsed twice: as it is, and with those numbers in quotes. Wherever only the second result
+ * has a string, that string is the number's text. A reviver would get the same text from `JSON.parse`, but it is called
+ * for every value, and so one long number in a body of 8 MiB could block the agent for several seconds.
  */
 import { exactInteger, exactReal } from "@patina/base";
 import {
@@ -45,15 +41,6 @@ export class WholeReal {
   }
 }
 
-/**
- * To get a number through `JSON.parse` unchanged, it is _marked_: replaced by a string with this prefix. The prefix is
- * a lone surrogate, which cannot occur in UTF-8 and which tables reject, so no valid value begins with it.
- */
-const MARK = "\udbff";
-/** A marked number as a parsed string, and as `JSON.stringify` writes it: in quotes, with the mark escaped. */
-const MARKED = /^\udbff-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
-const MARKED_IN_JSON = /"\\udbff(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)"/gi;
-
 /** Matches the numbers that might be rounded: those with 16 or more digits, or with an exponent of three digits. */
 const MAYBE_ROUNDED = /[\d.]{16}|\de[+-]?\d{3}/i;
 /** Matches the end of a number that may be whole, but is written as a real. */
@@ -69,8 +56,8 @@ export function parseExactly(text: string, lists?: ListLimit): unknown {
   if (text.length > JSON_DEPTH_MAX) assertJsonWithinLimits(text, lists);
   const rounded: unknown = JSON.parse(text);
   if (!MAYBE_ROUNDED.test(text)) return rounded;
-  const marked = markNumbers(text, MAYBE_ROUNDED, isRounded);
-  return marked === undefined ? rounded : unmark(JSON.parse(marked), longNumberOf);
+  const quoted = quoteNumbers(text, MAYBE_ROUNDED, isRounded);
+  return quoted === undefined ? rounded : withNumbers(rounded, JSON.parse(quoted), longNumberOf);
 }
 
 /** Like `parseExactly`, for SQL statements, whose arithmetic tells 2 from 2.0. The latter becomes a `WholeReal`. */
@@ -78,10 +65,12 @@ export function parseStatementsExactly(text: string, lists?: ListLimit): unknown
   const parsed = parseExactly(text, lists);
   if (!MAYBE_WHOLE_REAL.test(text)) return parsed;
   const isWhole = (it: string): boolean => /[.e]/i.test(it) && Number.isSafeInteger(Number(it));
-  const needsMark = (it: string): boolean => isWhole(it) || (MAYBE_ROUNDED.test(it) && isRounded(it));
-  const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, needsMark);
-  if (marked === undefined) return parsed;
-  return unmark(JSON.parse(marked), (it) => (isRounded(it) ? longNumberOf(it) : new WholeReal(Number(it))));
+  const needsText = (it: string): boolean => isWhole(it) || (MAYBE_ROUNDED.test(it) && isRounded(it));
+  const quoted = quoteNumbers(text, HAS_REAL_OR_LONG_INTEGER, needsText);
+  if (quoted === undefined) return parsed;
+  return withNumbers(parsed, JSON.parse(quoted), (it) =>
+    isRounded(it) ? longNumberOf(it) : new WholeReal(Number(it)),
+  );
 }
 
 function longNumberOf(text: string): bigint | LongNumber {
@@ -95,24 +84,23 @@ function longNumberOf(text: string): bigint | LongNumber {
 export function parseKeepingReals(text: string): unknown {
   if (text.length > JSON_DEPTH_MAX) assertJsonWithinLimits(text);
   const rounded: unknown = JSON.parse(text);
-  const marked = markNumbers(text, HAS_REAL_OR_LONG_INTEGER, () => true);
-  return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => new LongNumber(it));
+  const quoted = quoteNumbers(text, HAS_REAL_OR_LONG_INTEGER, () => true);
+  return quoted === undefined ? rounded : withNumbers(rounded, JSON.parse(quoted), (it) => new LongNumber(it));
 }
 
 /** Like JSON.stringify, with `bigint` and `LongNumber` values as numbers. */
 export function stringifyExactly(value: unknown): string {
-  const text = JSON.stringify(value, (_, it: unknown) => {
-    if (it instanceof LongNumber) return MARK + it.text;
-    return typeof it === "bigint" ? `${MARK}${it}` : it;
+  return JSON.stringify(value, (_, it: unknown) => {
+    if (it instanceof LongNumber) return JSON.rawJSON(it.text);
+    return typeof it === "bigint" ? JSON.rawJSON(String(it)) : it;
   });
-  return text.replaceAll(MARKED_IN_JSON, "$1");
 }
 
 /**
- * Marks the numbers outside string literals for which `needsMark` is true, or returns undefined if there are none.
+ * Quotes the numbers outside string literals for which `needsText` is true, or returns undefined if there are none.
  * `quickFilter` is a cheap test that skips stretches of text without such numbers.
  */
-function markNumbers(text: string, quickFilter: RegExp, needsMark: (number: string) => boolean): string | undefined {
+function quoteNumbers(text: string, quickFilter: RegExp, needsText: (number: string) => boolean): string | undefined {
   const pieces: string[] = [];
   let copiedUpTo = 0;
   // Each round handles one stretch of text between two string literals.
@@ -124,9 +112,9 @@ function markNumbers(text: string, quickFilter: RegExp, needsMark: (number: stri
     const matches = quickFilter.test(stretch) ? stretch.matchAll(REALS_AND_LONG_INTEGERS) : [];
     for (const match of matches) {
       const number = match[0];
-      if (!needsMark(number)) continue;
+      if (!needsText(number)) continue;
       const numberStart = stretchStart + match.index;
-      pieces.push(`${text.slice(copiedUpTo, numberStart)}"${MARK}${number}"`);
+      pieces.push(`${text.slice(copiedUpTo, numberStart)}"${number}"`);
       if (pieces.length > PARTS_MAX) throw tooManyParts("numbers that have to be kept as they are written");
       copiedUpTo = numberStart + number.length;
     }
@@ -152,10 +140,13 @@ function survivesAsFloat(text: string): boolean {
   return fitsFloat && exactInteger(text) === exactInteger(printed);
 }
 
-/** Replaces each marked string in a parsed value with the result of `toNumber` for the number's text. */
-function unmark(value: unknown, toNumber: (text: string) => unknown): unknown {
-  if (typeof value === "string") return MARKED.test(value) ? toNumber(value.slice(1)) : value;
-  if (Array.isArray(value)) return value.map((it) => unmark(it, toNumber));
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, unmark(it, toNumber)]));
+/** Replaces the numbers of `parsed` that are strings in `quoted` with the result of `toNumber`. It changes `parsed`. */
+function withNumbers(parsed: unknown, quoted: unknown, toNumber: (text: string) => unknown): unknown {
+  if (typeof quoted === "string") return typeof parsed === "string" ? parsed : toNumber(quoted);
+  if (typeof quoted !== "object" || quoted === null) return parsed;
+  const [target, source] = [parsed, quoted] as [Record<string | number, unknown>, Record<string | number, unknown>];
+  if (Array.isArray(quoted))
+    for (let i = 0; i < quoted.length; i++) target[i] = withNumbers(target[i], source[i], toNumber);
+  else for (const name of Object.keys(source)) target[name] = withNumbers(target[name], source[name], toNumber);
+  return parsed;
 }

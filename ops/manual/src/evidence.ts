@@ -2,6 +2,7 @@
 import { assert, must } from "@patina/base";
 import {
   entriesOf,
+  librariesHash,
   loadPlantedBugs,
   OUTCOMES,
   readResults,
@@ -28,11 +29,15 @@ export async function recordSummary(): Promise<string> {
     Proofs: entries.filter(({ bug }) => bug === undefined).map(({ name }) => name),
     "Planted bugs": entries.filter(({ bug }) => bug !== undefined).map(({ name }) => name),
   };
-  return summaryOf(namesByKind, readResults(CHECKOUT));
+  return summaryOf(namesByKind, readResults(CHECKOUT), librariesHash(CHECKOUT));
 }
 
 /** Counts the entries that exist. The record lacks those that have never run, and also holds baselines and old names. */
-export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]>>, record: Results): string {
+export function summaryOf(
+  namesByKind: Readonly<Record<string, readonly string[]>>,
+  record: Results,
+  libraries: string,
+): string {
   const resultsOf = (names: readonly string[]): Result[] => names.flatMap((name) => record.get(name) ?? []);
   const all = Object.values(namesByKind).flat();
   const results = resultsOf(all).toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
@@ -47,11 +52,19 @@ export function summaryOf(namesByKind: Readonly<Record<string, readonly string[]
   return [
     `As of ${newest.at.slice(0, 16).replace("T", " ")} UTC, ` +
       `**${results.length - unpassed.length} of ${all.length} entries had passed their latest run.**`,
+    librariesOf(results, libraries),
     table(["Entries", ...OUTCOME_HEADS, "No result"], kinds),
     ...nodesOf(results),
     ...listOf(unpassed),
     commitsOf(results),
   ].join("\n\n");
+}
+
+function librariesOf(results: readonly Result[], libraries: string): string {
+  const passed = results.filter(({ outcome }) => outcome === "passed");
+  const matching = passed.filter((result) => result.libraries === libraries).length;
+  const others = matching === passed.length ? "" : " The others ran with different libraries, or did not record them.";
+  return `**${matching} of those passes match this release's libraries,** whose hash is ${code(libraries)}.${others}`;
 }
 
 /** `results` begin with the newest. */

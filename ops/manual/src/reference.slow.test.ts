@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { needsLinux } from "@patina/base/testing";
 import { API } from "@patina/contract";
+import { librariesHash } from "@patina/proofs";
 import { CHECKOUT } from "@patina/testkit";
 import { beforeAll, expect, test } from "vitest";
 import { REFERENCE, referencePages } from "./pages.ts";
@@ -19,6 +20,11 @@ beforeAll(async () => {
 test("the committed pages are current", LINUX, () => {
   for (const [name, text] of Object.entries(pages))
     expect.soft(readFileSync(join(REFERENCE, name), "utf8"), `${name} differs: run \`npm run reference\``).toBe(text);
+});
+
+test("the page of evidence counts the results for today's libraries", () => {
+  const [hash] = /(?<=whose hash is `)\w+/.exec(readFileSync(join(REFERENCE, "evidence.md"), "utf8")) ?? [];
+  expect(hash, "package-lock.json has other libraries: run `npm run reference`").toBe(librariesHash(CHECKOUT));
 });
 
 test("every route of the contract is listed", LINUX, () => {

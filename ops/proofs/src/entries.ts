@@ -77,8 +77,8 @@ export function select(entries: readonly Entry[], words: readonly string[], want
   );
 }
 
-export function hasPassed(result: Result | undefined, commits: ReadonlySet<string>): boolean {
-  return result?.outcome === "passed" && commits.has(result.commit);
+export function hasPassed(result: Result | undefined, commits: ReadonlySet<string>, libraries: string): boolean {
+  return result?.outcome === "passed" && commits.has(result.commit) && result.libraries === libraries;
 }
 
 /** An interrupted entry comes first, then those that have never run, and then the others by the age of their result. */

@@ -4,6 +4,7 @@ import { messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { commitsSince, currentCommit, isDirty } from "./commits.ts";
 import { entriesOf, type Entry, hasPassed, oldestFirst, select } from "./entries.ts";
+import { librariesHash } from "./libraries.ts";
 import { lockCheckout } from "./lock.ts";
 import { loadPlantedBugs } from "./planted-bug.ts";
 import { readResults, type Results, RESULTS_FILE } from "./results.ts";
@@ -19,7 +20,7 @@ The results go to ${RESULTS_FILE}.
 
   WORD        selects the proofs with this text in their name
   --bugs      selects planted bugs instead, by their name or test
-  --since     also leaves out what has passed on COMMIT or a later commit
+  --since     also leaves out what has passed on COMMIT or a later commit, with the same libraries
   --again     leaves out nothing
   --minutes   stops after so many minutes, and starts no entry that is known to need longer
   --seed      uses the seed that an earlier run has printed, instead of a new one
@@ -64,10 +65,11 @@ function acceptedCommits({ since, again, seed }: Order): Set<string> {
   return new Set(again || seed !== undefined || isDirty(commit) ? [] : [commit]);
 }
 
-function list(due: readonly Entry[], results: Results): void {
+function list(due: readonly Entry[], results: Results, libraries: string): void {
   for (const { name } of due) {
     const result = results.get(name);
-    const latest = result === undefined ? "never run" : `${result.outcome} on ${result.commit}`;
+    const others = result?.libraries === libraries ? "" : ", without today's libraries";
+    const latest = result === undefined ? "never run" : `${result.outcome} on ${result.commit}${others}`;
     say(`${name}: ${latest}${result?.detail === undefined ? "" : `: ${result.detail}`}`);
   }
 }
@@ -101,21 +103,26 @@ function summarize(verdicts: ReadonlyMap<string, Verdict>, due: number): number 
   for (const [name, { outcome, detail }] of verdicts)
     if (outcome !== "passed") say(`${outcome.toUpperCase()}: ${name}${detail === undefined ? "" : `: ${detail}`}`);
   say([...OUTCOMES.map((outcome) => `${count(outcome)} ${outcome}`), `${due - verdicts.size} not started`].join(", "));
+  say(
+    verdicts.size < due || count("interrupted") > 0
+      ? `The next run continues from ${RESULTS_FILE}. Commit that file now only if the work has to pause.`
+      : `Commit ${RESULTS_FILE} once, after your last run.`,
+  );
   if (count("failed") > 0) return EXIT.failed;
   return count("passed") === due ? EXIT.passed : EXIT.incomplete;
 }
 
 async function main(order: Order): Promise<number> {
   const entries = entriesOf(testFilesIn(root), await loadPlantedBugs(root));
-  const [results, commits] = [readResults(root), acceptedCommits(order)];
+  const [results, commits, libraries] = [readResults(root), acceptedCommits(order), librariesHash(root)];
   const selected = oldestFirst(select(entries, order.words, order.bugs), results);
-  const due = selected.filter(({ name }) => !hasPassed(results.get(name), commits));
+  const due = selected.filter(({ name }) => !hasPassed(results.get(name), commits, libraries));
   const when = order.since === undefined ? "on this commit" : `since ${order.since}`;
   const passed = `${selected.length - due.length} of ${selected.length} entries have passed ${when}.`;
   if (isDirty(currentCommit(root)))
     say("The checkout has uncommitted changes. No recorded result covers them, and new results count for no commit.");
   if (order.list) {
-    list(due, results);
+    list(due, results, libraries);
     if (!order.again) say(passed);
     return due.length === 0 ? EXIT.passed : EXIT.failed;
   }

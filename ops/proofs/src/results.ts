@@ -13,6 +13,8 @@ const RESULT = z.strictObject({
   at: z.iso.datetime(),
   /** The version of Node.js. Older results lack it. */
   node: z.string().optional(),
+  /** The hash of the lock file, from `librariesHash`. Older results lack it, and so match no checkout. */
+  libraries: z.string().optional(),
   seconds: z.number().nonnegative(),
   detail: z.string().optional(),
   /** Kept until the proof passes with it, so that a luckier seed cannot hide a failure. */

@@ -38,6 +38,7 @@ class Repository {
     for (const name of ["vitest.config.ts", "summary-reporter.ts", "sandbox-pool.ts"])
       cpSync(join(ROOT, "ops/dev", name), join(this.dir, "ops/dev", name));
     this.write("package.json", '{ "type": "module" }');
+    this.useSqlite("1.0.0");
     this.write(".gitignore", "node_modules\npid\ntmp\n");
     this.write("ops/dev/mutants/planted.mjs", `export const PLANTED = ${JSON.stringify(bugs)};`);
     for (const [path, source] of Object.entries(files)) this.write(path, IMPORTS + source);
@@ -48,6 +49,10 @@ class Repository {
   write(path: string, content: string): void {
     mkdirSync(dirname(join(this.dir, path)), { recursive: true });
     writeFileSync(join(this.dir, path), content);
+  }
+
+  useSqlite(version: string): void {
+    this.write("package-lock.json", JSON.stringify({ packages: { "node_modules/better-sqlite3": { version } } }));
   }
 
   read(path: string): string {
@@ -141,6 +146,7 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     const { status, out } = await repository.proof("--minutes", "0.1");
     expect([status, namesIn(out)]).toEqual([3, [C, B]]);
     expect(out).toContain("0 passed, 0 failed, 1 interrupted, 0 cannot run here, 2 not started");
+    expect(out).toContain("Commit that file now only if the work has to pause.");
     expect(repository.outcomes).toEqual({ [A]: "passed", [B]: "interrupted", [C]: "passed" });
   });
 
@@ -155,6 +161,16 @@ describe("the proof runner", needsAll(needs("git"), needsLinux("/proc")), () => 
     repository.write("ops/newer.ts", "");
     repository.commit();
     expect(await Promise.all(["HEAD~2", "HEAD~1", "HEAD", "unknown"].map(statusSince))).toEqual([0, 0, 1, 2]);
+  });
+
+  test("counts a result only for its libraries, and leaves the record's commit to the user", async () => {
+    const repository = new Repository({ [A]: PASSES });
+    expect((await repository.proof()).out).toContain(`Commit ${RESULTS_FILE} once`);
+    expect(repository.git("status", "--porcelain", "--untracked-files")).toBe(`?? ${RESULTS_FILE}`);
+    repository.useSqlite("2.0.0");
+    repository.commit();
+    const { status, out } = await repository.proof("--list", "--since", "HEAD~1");
+    expect([status, out]).toEqual([1, expect.stringMatching(/passed on \w+, without today's libraries\n0 of 1 /)]);
   });
 
   test("counts no result if a file was edited meanwhile, even if the edit is gone", async () => {

@@ -5,6 +5,7 @@ import { monotonicMs, newSeed, systemNow } from "@patina/system";
 import { BugCopy } from "./bug-copy.ts";
 import { asDirty, currentCommit, isDirty, lastEditMs } from "./commits.ts";
 import { baselineOf, type Entry, fitsInto, hasPassed } from "./entries.ts";
+import { librariesHash } from "./libraries.ts";
 import type { PlantedBug } from "./planted-bug.ts";
 import { readResults, saveResult } from "./results.ts";
 import { runTestFile } from "./test-run.ts";
@@ -30,6 +31,7 @@ export interface RunnerOptions {
 export class Runner {
   readonly #options: RunnerOptions;
   readonly #commit: string;
+  readonly #libraries: string;
   readonly #lastEditMs: number;
   readonly #names: ReadonlySet<string>;
   /** By the baseline's name. */
@@ -39,13 +41,14 @@ export class Runner {
   constructor(options: RunnerOptions) {
     this.#options = options;
     this.#commit = currentCommit(options.root);
+    this.#libraries = librariesHash(options.root);
     this.#lastEditMs = lastEditMs(options.root);
     const baselines = options.entries.flatMap(({ bug }) => (bug === undefined ? [] : baselineOf(bug).name));
     this.#names = new Set([...options.entries.map(({ name }) => name), ...baselines]);
     if (options.repeatsBaselines || isDirty(this.#commit)) return;
     const [results, commits] = [readResults(options.root), new Set([this.#commit])];
     for (const name of baselines)
-      if (hasPassed(results.get(name), commits)) this.#baselines.set(name, { outcome: "passed" });
+      if (hasPassed(results.get(name), commits, this.#libraries)) this.#baselines.set(name, { outcome: "passed" });
   }
 
   fits(entry: Entry, secondsLeft: number): boolean {
@@ -107,7 +110,7 @@ export class Runner {
       const isUnchanged = currentCommit(root) === this.#commit && lastEditMs(root) === this.#lastEditMs;
       const commit = isUnchanged ? this.#commit : asDirty(this.#commit);
       const at = new Date(systemNow().wallMs).toISOString();
-      const result = { name, ...verdict, commit, at, node: process.versions.node, seconds };
+      const result = { name, ...verdict, commit, at, node: process.versions.node, libraries: this.#libraries, seconds };
       saveResult(root, verdict.outcome === "passed" ? result : { ...result, seed }, this.#names);
     };
     say(seed === undefined ? name : `${name} (--seed ${seed})`);

@@ -1,14 +1,12 @@
 /** A running agent checks the HTTPS servers that it calls, both for requests and for WebSockets. */
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { PatinaClient, socketOptions } from "@patina/api";
-import { needs } from "@patina/base/testing";
 import type { Authority, KeyPair } from "@patina/security";
-import { Issuer } from "@patina/security/testing";
+import { Issuer, outsideCertificate } from "@patina/security/testing";
 import { newNodeId } from "@patina/system";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
@@ -56,18 +54,6 @@ async function serve({ certificate: cert, key }: KeyPair, cluster = "global") {
   return { seen, url, link, client: new PatinaClient(url, { cluster }) };
 }
 
-/** Makes a certificate that names no cluster, as a company's own tools would. Without `ca`, it is self-signed. */
-function byHand(name: string, isCa: boolean, ca?: KeyPair): KeyPair {
-  writeFileSync(join(agent.dir, "issuer.pem"), ca === undefined ? "" : ca.certificate + ca.key);
-  const command = [
-    `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout made.key -subj /CN=${name}`,
-    `-addext basicConstraints=CA:${isCa} -addext subjectAltName=IP:127.0.0.1`,
-    ...(ca === undefined ? [] : ["-CA issuer.pem"]),
-  ];
-  const certificate = execFileSync("openssl", command.join(" ").split(" "), { cwd: agent.dir, stdio: "pipe" });
-  return { certificate: String(certificate), key: readFileSync(join(agent.dir, "made.key"), "utf8") };
-}
-
 test("a revocation closes a router's idle connections, requests and links, and spares other routers", async () => {
   const node = newNodeId();
   const [lost, other] = [await serve(await routerFrom(routers, node)), await serve(await routerFrom(routers))];
@@ -103,15 +89,15 @@ test("a call that names no cluster goes only to the agent's own cluster", async 
   await expect(new PatinaClient(url).text("/")).rejects.toThrow("no credential for iad");
 });
 
-test("a signer cannot certify a load balancer", needs("openssl"), async () => {
-  const { client } = await serve(byHand("balancer", false, signers), "fra");
+test("a signer cannot certify a load balancer", async () => {
+  const { client } = await serve(await outsideCertificate("balancer", "server", signers), "fra");
   await expect(client.text("/")).rejects.toThrow("only for workers");
 });
 
-test("a load balancer may have an outside CA, and removing a CA closes only its links", needs("openssl"), async () => {
-  const root = byHand("root", true);
-  const intermediate = byHand("intermediate", true, root);
-  const { certificate, key } = byHand("balancer", false, intermediate);
+test("a load balancer may have an outside CA, and removing a CA closes only its links", async () => {
+  const root = await outsideCertificate("root", "ca");
+  const intermediate = await outsideCertificate("intermediate", "ca", root);
+  const { certificate, key } = await outsideCertificate("balancer", "server", intermediate);
   const balancer = await serve({ certificate: certificate + intermediate.certificate, key });
   const routerLink = await (await serve(await routerFrom(routers))).link();
   const file = join(agent.dir, "cas/company.crt");

@@ -1,14 +1,13 @@
 /** Consul's variables mean what they mean to Consul's commands. */
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { needs } from "@patina/base/testing";
+import { outsideCertificate } from "@patina/security/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { ConsulApi, isUsableInUrlPath } from "./consul-api.ts";
@@ -47,12 +46,15 @@ test("CONSUL_CAPATH may hold directories, and must exist", async () => {
   await expect(ask(join(dir, "none"))).rejects.toMatchObject({ code: "config-invalid" });
 });
 
-test("an intermediate CA is trusted without its root, and its sibling is not", needs("openssl"), async () => {
+test("an intermediate CA is trusted without its root, and its sibling is not", async () => {
   const dir = newDir();
-  for (const [name, issuer] of [["root"], ["issuing", "root"], ["sibling", "root"], ["localhost", "issuing"]]) {
-    const signed = issuer === undefined ? "" : ` -CA ${issuer} -CAkey ${issuer}.key`;
-    const words = `req -x509 -newkey ed25519 -nodes -subj /CN=${name} -out ${name} -keyout ${name}.key${signed}`;
-    execFileSync("openssl", words.split(" "), { cwd: dir, stdio: "pipe" });
+  const root = await outsideCertificate("root", "ca");
+  const issuing = await outsideCertificate("issuing", "ca", root);
+  const sibling = await outsideCertificate("sibling", "ca", root);
+  const localhost = await outsideCertificate("localhost", "server", issuing);
+  for (const [name, pair] of Object.entries({ issuing, sibling, localhost })) {
+    writeFileSync(join(dir, name), pair.certificate);
+    writeFileSync(join(dir, `${name}.key`), pair.key);
   }
   const [cert, key] = [join(dir, "localhost"), join(dir, "localhost.key")];
   const server = createSecureServer({ cert: readFileSync(cert), key: readFileSync(key) }, (_, it) => it.end("ok"));

@@ -4,15 +4,17 @@
  * colour codes. A colour is therefore written as a placeholder that contains a random id of this process. Placeholders
  * become terminal codes only after the escaping.
  */
+import { styleText } from "node:util";
 import { newDbId } from "@patina/system";
-import picocolors from "picocolors";
 
 const PLACEHOLDER_PREFIX = `<${newDbId()}:`;
 const PLACEHOLDERS = new RegExp(`${PLACEHOLDER_PREFIX}(\\d+)>`, "g");
 
+/** Node decides from stdout and the environment. It would let `FORCE_COLOR` override `NO_COLOR`, and print a warning. */
+const HAS_COLOURS = !process.env["NO_COLOR"] && styleText("bold", "text") !== "text";
+
 function colour(on: number, off: number): (text: string) => string {
-  return (text) =>
-    picocolors.isColorSupported ? `${PLACEHOLDER_PREFIX}${on}>${text}${PLACEHOLDER_PREFIX}${off}>` : text;
+  return (text) => (HAS_COLOURS ? `${PLACEHOLDER_PREFIX}${on}>${text}${PLACEHOLDER_PREFIX}${off}>` : text);
 }
 
 /** These functions wrap text in colour placeholders, so their results must be printed through `output.ts`. */

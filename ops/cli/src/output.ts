@@ -45,8 +45,16 @@ export function renderTable(head: readonly string[], rows: readonly (readonly un
   return lines.map((cells) => `${cells.map(padded).join("  ")}\n`).join("");
 }
 
+let eraseProgress: (() => void) | undefined;
+
+/** Arranges for each `note` to call `erase` first, so that it does not collide with a progress bar. */
+export function eraseBeforeNotes(erase: () => void): void {
+  eraseProgress = erase;
+}
+
 /** Prints a line of progress or a warning. The priority shows only in systemd's journal. */
 export function note(text: string, priority?: Priority): void {
+  eraseProgress?.();
   const lines = `${withColours(printableLines(text))}\n`;
   process.stderr.write(priority === undefined ? lines : withPriority(priority, lines));
 }

@@ -75,17 +75,43 @@ test("an agent that restores itself says so", async () => {
   await expect.poll(async () => (await eventsOf(fleet, "iad"))[0]).toMatchObject(recovered);
 });
 
-test("on a terminal, a rollback counts down, and Ctrl-C then changes nothing", needs("script"), async () => {
-  const command = [process.execPath, PATINA, "region", "rollback", "--to", "latest", ...IAD].join(" ");
+/** Runs a command on a pseudo-terminal, presses Ctrl-C when `cue` appears, and returns all that the terminal received. */
+async function interruptOnTerminal(cue: string, ...args: readonly string[]): Promise<string> {
+  const command = [process.execPath, PATINA, ...args].join(" ");
   const env = { ...process.env, ...fleet.env, NO_COLOR: "1" };
   const terminal = spawn("script", ["-qec", `exec ${command}`, "/dev/null"], { env });
   let shown = "";
-  terminal.stdout.on("data", (text: Buffer) => {
-    const wasCounting = shown.includes("This starts in");
-    shown += text.toString();
-    if (!wasCounting && shown.includes("This starts in")) terminal.stdin.write("\u0003");
+  terminal.stdout.setEncoding("utf8").on("data", (text: string) => {
+    const wasCued = shown.includes(cue);
+    shown += text;
+    if (!wasCued && shown.includes(cue)) terminal.stdin.write("\u0003");
   });
   await once(terminal, "close");
+  return shown;
+}
+
+/** Finds the codes that switch a mode, such as the cursor's visibility. Mode 2026 only groups the changes of one write. */
+const switchedModes = (shown: string): string[] => shown.match(/\[\?(?!2026)\d+[hl]/g) ?? [];
+
+test("Ctrl-C during a restore's progress bar leaves the terminal as it was", needs("script"), async () => {
+  await patina("checkpoint", "create", ...IAD);
+  const shown = await interruptOnTerminal("MiB/s", "region", "rollback", "--to", "latest", ...IAD);
+  expect(shown).toMatch(/iad \w+ [█░]{30} \d+% [^]*Interrupted\./);
+  expect(shown.slice(shown.indexOf("Interrupted."))).not.toContain("\u001b");
+  expect(switchedModes(shown)).toEqual([]);
+});
+
+test("Ctrl-C during an import erases its progress bar before the summary", needs("script"), async () => {
+  const file = join(fleet.dir, "same-row.ndjson");
+  writeFileSync(file, '{"id":"imported","app":"imported","state":"stopped"}\n'.repeat(500_000));
+  const shown = await interruptOnTerminal(" left", "import", "machines", file, ...IAD);
+  await patina("exec", "DELETE FROM machines WHERE id = 'imported'", ...IAD);
+  expect(shown).toMatch(/[█░]{30} \d+% {2}\d+ rows [^]*\[2K[^█░]*--skip \d+[^█░]*$/);
+  expect(switchedModes(shown)).toEqual([]);
+});
+
+test("on a terminal, a rollback counts down, and Ctrl-C then changes nothing", needs("script"), async () => {
+  const shown = await interruptOnTerminal("This starts in", "region", "rollback", "--to", "latest", ...IAD);
   expect(shown).toMatch(/Plan:[^]*reset iad to [^]*This starts in 10 s[^]*Interrupted. Nothing was changed./);
   expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null, takes_turns: true });
   expect(await generation()).toBe(1);

@@ -28,6 +28,7 @@ import { onCtrlC } from "../../operations/interruption.ts";
 import { CommandAuditEvent } from "../../operations/operation.ts";
 import { collect, type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
 import { counted, note, print, renderTable, seconds } from "../../output.ts";
+import { openProgressLine } from "../../progress-line.ts";
 import { importProgress, Rejections } from "./progress.ts";
 
 interface ImportFlags extends CommonOptions, ReadFlags {
@@ -167,6 +168,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   const format = formatOf(file, options.format);
   const connect = agentFinder(await loadFleet(options), options);
   const schema = await fetchTableSchema(await connect(), table);
+  const terminal = await openProgressLine();
   const { input, bytes, bytesRead } = openInput(file);
 
   const rejects = options.rejects === undefined ? undefined : new RejectsFile(options.rejects);
@@ -176,7 +178,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
     isStopped = true; // The current request still completes. A second Ctrl-C exits immediately.
     input.destroy();
   });
-  const progress = importProgress(options.output, bytes);
+  const progress = importProgress(options.output, bytes, terminal);
   const beganMs = systemNow().monotonicMs;
   let latestState: LoadState = { line: options.skip, read: 0, changed: 0, rejected: 0 };
   const end = (how: End): void => {

@@ -5,8 +5,8 @@
 import type { RejectedLine } from "@patina/api";
 import type { LoadState } from "@patina/importer";
 import { systemNow } from "@patina/system";
-import { SingleBar } from "cli-progress";
 import { counted, note, type OutputFormat, printJson } from "../../output.ts";
+import { bar, type ProgressLine } from "../../progress-line.ts";
 
 /** The minimum intervals between progress lines, for JSON and for text output. */
 const JSON_EVERY_MS = 1000;
@@ -18,9 +18,13 @@ interface ImportProgress {
 }
 
 /** `bytes` is the size of the input, if known. Without it, the remaining time cannot be estimated. */
-export function importProgress(output: OutputFormat, bytes: number | undefined): ImportProgress {
+export function importProgress(
+  output: OutputFormat,
+  bytes: number | undefined,
+  terminal: ProgressLine | undefined,
+): ImportProgress {
   if (output === "json") return new Lines(JSON_EVERY_MS, bytes, (line) => process.stdout.write(`${line}\n`), asJson);
-  return process.stderr.isTTY ? new Bar(bytes) : new Lines(NOTE_EVERY_MS, bytes, note, asText);
+  return terminal === undefined ? new Lines(NOTE_EVERY_MS, bytes, note, asText) : new Bar(terminal, bytes);
 }
 
 interface ImportStats extends LoadState {
@@ -55,32 +59,24 @@ function asText({ read, rate, remainingS }: ImportStats): string {
 }
 
 class Bar implements ImportProgress {
-  readonly #bar: SingleBar;
+  readonly #line: ProgressLine;
   readonly #bytes: number | undefined;
   readonly #beganMs = systemNow().monotonicMs;
 
-  constructor(bytes: number | undefined) {
+  constructor(line: ProgressLine, bytes: number | undefined) {
+    this.#line = line;
     this.#bytes = bytes;
-    const formatWithBar = "{bar} {percentage}%  {rows} rows  {rate}/s  {left} left";
-    this.#bar = new SingleBar({
-      format: bytes === undefined ? "{rows} rows  {rate}/s" : formatWithBar,
-      hideCursor: true,
-      clearOnComplete: true,
-      barsize: 30,
-      barCompleteChar: "█",
-      barIncompleteChar: "░",
-    });
-    this.#bar.start(bytes ?? 0, 0, { rows: 0, rate: 0, left: "?" });
   }
 
   update(state: LoadState, bytesRead: number): void {
     const { read, rate, remainingS = 0 } = figures(state, this.#beganMs, bytesRead, this.#bytes);
     const left = remainingS < 100 ? `${remainingS} s` : `${Math.round(remainingS / 60)} min`;
-    this.#bar.update(bytesRead, { rows: read, rate, left });
+    const rows = `${read} rows  ${rate}/s`;
+    this.#line.show(this.#bytes === undefined ? rows : `${bar(bytesRead, this.#bytes)}  ${rows}  ${left} left`);
   }
 
   end(): void {
-    this.#bar.stop();
+    this.#line.end();
   }
 }
 

@@ -4,8 +4,8 @@
  */
 import type { Progress } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
-import { SingleBar } from "cli-progress";
 import { note, type OutputFormat } from "../../output.ts";
+import { bar, openProgressLine, type ProgressLine } from "../../progress-line.ts";
 
 export interface RestoreProgress {
   show(agent: string, progress: Progress): void;
@@ -18,8 +18,9 @@ const LINE_EVERY_MS = 1000;
  * Chooses the display. A dry run with text output and no terminal shows no progress, because JSON lines would bury its
  * plan.
  */
-export function restoreProgress(output: OutputFormat, isDryRun: boolean): RestoreProgress {
-  if (output === "table" && process.stderr.isTTY) return new Bar();
+export async function restoreProgress(output: OutputFormat, isDryRun: boolean): Promise<RestoreProgress> {
+  const terminal = output === "table" ? await openProgressLine() : undefined;
+  if (terminal !== undefined) return new Bar(terminal);
   return output === "table" && isDryRun ? { show: () => undefined, end: () => undefined } : new Lines();
 }
 
@@ -68,30 +69,22 @@ class Lines implements RestoreProgress {
 
 class Bar implements RestoreProgress {
   readonly #rate = new Rate();
-  readonly #bar = new SingleBar({
-    format: "{agent} {phase} {bar} {percentage}%  {rate} MiB/s  {left} left",
-    hideCursor: true,
-    clearOnComplete: true,
-    barsize: 30,
-    barCompleteChar: "█",
-    barIncompleteChar: "░",
-  });
-  #isStarted = false;
+  readonly #line: ProgressLine;
+
+  constructor(line: ProgressLine) {
+    this.#line = line;
+  }
 
   show(agent: string, progress: Progress): void {
     const { phase, done, total } = progress;
     const { bytesPerSecond, remainingS } = this.#rate.of(agent, progress);
     const left = remainingS === null ? "?" : `${remainingS} s`;
     const rate = bytesPerSecond === null ? "?" : (bytesPerSecond / 2 ** 20).toFixed(1);
-    const payload = { agent, phase, rate, left };
-    if (!this.#isStarted) this.#bar.start(total, done, payload);
-    this.#isStarted = true;
-    this.#bar.setTotal(total);
-    this.#bar.update(done, payload);
+    const step = `${agent} ${phase}`;
+    this.#line.show(`${step} ${bar(done, total)}  ${rate} MiB/s  ${left} left`, step);
   }
 
   end(): void {
-    if (this.#isStarted) this.#bar.stop();
-    this.#isStarted = false;
+    this.#line.end();
   }
 }

@@ -152,7 +152,7 @@ async function runRestore(
   // With `--store`, use only that store, and none of the fallback stores (`successors`).
   const fleet =
     store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
-  const progress = restoreProgress(output, dryRun === true);
+  const progress = await restoreProgress(output, dryRun === true);
   const isCopyOfOtherFleet = "source" in options;
   const result = await procedure({
     fleet,

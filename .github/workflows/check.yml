@@ -12,7 +12,12 @@ concurrency:
 
 jobs:
   check:
-    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        # No Mac has run this job yet.
+        os: [ubuntu-26.04, macos-26]
+    runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     env:
       # The S3 client would otherwise ask the cloud's metadata address for credentials.
@@ -20,14 +25,15 @@ jobs:
       AWS_SECRET_ACCESS_KEY: dummy
       AWS_EC2_METADATA_DISABLED: "true"
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           cache: npm
       # Both commands install and build what they need.
       - run: npm run check
+        if: ${{ runner.os == 'Linux' }}
       - run: npm test
         if: ${{ !cancelled() }}

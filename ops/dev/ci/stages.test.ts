@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
@@ -20,10 +21,12 @@ test("for every commit, CI runs the checks, the quick tier, and each lane of the
   expect((main + background).match(/(?<=--project ')\w+(?=\*')/g)?.toSorted()).toEqual(lanes.toSorted());
 });
 
+const LINUX = needsLinux("the bash of CI, which is newer than a Mac's");
+
 const run = (stages: string) =>
   spawnSync("bash", ["-c", `source ops/dev/ci/stages.sh; ${stages}; report`], { cwd: ROOT, encoding: "utf8" });
 
-test("CI runs the stages after a failed one, and ends with what has failed", () => {
+test("CI runs the stages after a failed one, and ends with what has failed", LINUX, () => {
   const failed = run(
     "stage one sh -c 'echo FAILED: a test; exit 3'; stage two echo has run; stage three sh -c 'exit 1'",
   );
@@ -32,7 +35,7 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
   expect([failed.status, run("stage one echo FAILED is only a word here").status]).toEqual([1, 0]);
 });
 
-test("CI ends with the sum of its stages' counts, and reports a failure in the background", () => {
+test("CI ends with the sum of its stages' counts, and reports a failure in the background", LINUX, () => {
   const { stdout, status } = run(
     "start_background two 19 sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
       "finish_background two; stage three echo 5 passed, 1 failed, 0 skipped",

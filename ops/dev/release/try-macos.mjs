@@ -1,10 +1,14 @@
-/** Runs the tour and the release's tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, not BSD's. */
+/** Runs the tour and the release's tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, apart from tar if `bsdtar` is installed. */
 import { existsSync, mkdirSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RELEASE_TESTS, root, run, say } from "./run.mjs";
 
-const PROGRAMS = "bash cat cp curl env git id ls mkdir mktemp nice node npm pgrep ps rm sed sh tar tee test zsh";
+/** A Mac has these. If one were left out here, its tests would be skipped in the simulation, and yet run on a Mac. */
+const PROGRAMS = [
+  "bash cat chown cp curl dig env git gzip id install jq ls mkdir mktemp nice node npm openssl",
+  "pgrep pkill ps rm script sed sh sqlite3 stat tar tee test zsh",
+].join(" ");
 /** Paths of sockets are short, and a Mac's directory for temporary files takes half of that. It also lies behind a link. */
 const TMPDIR_CHARACTERS = 49;
 const ONE_ADDRESS =
@@ -19,8 +23,8 @@ export function tryLikeMacos(dir) {
   for (const path of [bin, real]) mkdirSync(path);
   symlinkSync(real, tmp);
   for (const program of PROGRAMS.split(" ")) {
-    const found = process.env["PATH"]?.split(delimiter).find((it) => existsSync(join(it, program)));
-    if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
+    const found = (program === "tar" ? pathOf("bsdtar") : undefined) ?? pathOf(program);
+    if (found !== undefined) symlinkSync(found, join(bin, program));
   }
   const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));
   const env = [`PATH=${bin}`, `TMPDIR=${tmp}`, `NODE_OPTIONS=--require=${preload}`, "NO_COLOR=1"];
@@ -28,4 +32,9 @@ export function tryLikeMacos(dir) {
   like(join(root, "ops/cli/bin/patina.js"), "tour");
   const printed = like(...RELEASE_TESTS);
   say(`ok   the tour and the tests, as on macOS: ${printed.split("\n").at(-1)}`);
+}
+
+function pathOf(program) {
+  const paths = (process.env["PATH"] ?? "").split(delimiter).map((dir) => join(dir, program));
+  return paths.find((path) => existsSync(path));
 }

@@ -13,12 +13,21 @@ export interface SkipOptions {
 }
 
 /**
+ * The programs that tests may use on other systems than Linux. A name there says little about a program's abilities: a
+ * Mac's `openssl` is LibreSSL, its `dig` is very old, and its `script` takes other options. Add a program only if it
+ * is the same everywhere, or if its tests pass with BSD's variant.
+ */
+const PORTABLE: ReadonlySet<string> = new Set(["curl", "git", "gzip", "jq", "npm", "psql", "tar", "zsh"]);
+
+/**
  * Runs the test only if all of these programs are installed: `test("answers dig", needs("dig"), () => …)`. The tag
  * selects such tests: `npm test -- --tags-filter needs-program`.
  */
 export function needs(...programs: readonly string[]): SkipOptions {
   const missing = missingPrograms(programs);
-  const reason = missing.length === 0 ? undefined : `not installed: ${missing.join(", ")}`;
+  const differing = process.platform === "linux" ? [] : programs.filter((program) => !PORTABLE.has(program));
+  const otherVariant = differing.length === 0 ? undefined : `needs Linux, for its ${differing.join(", ")}`;
+  const reason = otherVariant ?? (missing.length === 0 ? undefined : `not installed: ${missing.join(", ")}`);
   return { ...skipBecause(reason), tags: ["needs-program"] };
 }
 

@@ -4,6 +4,7 @@
  *
  *   ready.mjs run    the programs only: no test tools are installed
  *   ready.mjs pack   the files of the npm package; npm calls this after its own install, also from a git URL
+ *   ready.mjs tools  the libraries and the test tools only, for work that runs no bundled program
  *   ready.mjs        everything, for tests, simulations and benchmarks
  */
 import { isStale } from "./build/bundle.mjs";
@@ -27,4 +28,4 @@ const withTools = purpose !== "run";
 // An install by npm itself must not start another. Only a global one, and `npm pack` in a fresh clone, arrive here without dependencies.
 const mayInstall = purpose !== "pack" || leaveGlobalInstall(root) || process.env["npm_command"] === "pack";
 if (mayInstall && !isInstalled({ withTools })) await install({ withTools });
-if (isStale()) await step("bundle", [process.execPath, "ops/dev/build/bundle.mjs"], FIX);
+if (purpose !== "tools" && isStale()) await step("bundle", [process.execPath, "ops/dev/build/bundle.mjs"], FIX);

@@ -3,7 +3,7 @@
  * `npm test` selects from both tiers. After `--proof`, or if an argument contains `.proof`, it selects from all three and
  * uses the full sizes. It then runs on the packaged Node.js, as the other commands for proofs do.
  */
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -15,6 +15,14 @@ function tiers() {
   if (given.some((arg) => arg === "--proof" || arg.includes(".proof"))) return "quick,slow,proof";
   return args.length === 0 ? "quick" : "quick,slow";
 }
+
+/** No test under `packages/` runs a bundled program, so a run of only those need not wait for the bundler. */
+const isOfPackages =
+  args[0]?.startsWith("packages/") &&
+  args.every((arg, at) => arg.startsWith("packages/") || [arg, args[at - 1]].includes("-t"));
+const purpose = isOfPackages ? "tools" : "develop";
+const { status } = spawnSync(process.execPath, ["ops/dev/ready.mjs", purpose], { cwd: root, stdio: "inherit" });
+if (status !== 0) process.exit(status ?? 1);
 
 const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...args];
 const env = { ...process.env, NO_COLOR: "1", PATINA_TIERS: tiers() };

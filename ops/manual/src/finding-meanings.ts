@@ -11,7 +11,6 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "mostly-failing-apps": "Some apps are failing on half or more of their machines in a region.",
     "emptied-apps": "Some apps have lost their last endpoint in the past 15 minutes, for example through a deploy or a `DELETE`. Detecting this needs the history of machine changes.",
     "missing-local-apps": "A cluster lacks a pattern of local apps that another cluster has had for 30 seconds.",
-    "ignored-local-apps": "Some cluster has a local app, and an agent runs 0.6.0 or earlier, which ignores the rule.",
     "uncounted-apps": "A region has not finished checking the health of all its apps.",
     "silent-registrar": "A registrar has written rows, but is not renewing its lease on them. It is down, or cannot read its source.",
     "expired-lease": "Your scheduler's lease has expired, and still covers some rows.",
@@ -115,7 +114,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "unreached-agents": "The command is using a tunnel or a local socket, so it shows only one agent's view of the others. Through a local socket, this is only a note, unless that view is unavailable.",
     "partial-view": "The command cannot query a router, so it may not see all regions.",
     "old-release": "An agent runs a release that is too old to be supported beside this one.",
-    unnamed: "An agent on another version reports a finding that has no name. The finding keeps the severity that the agent gave it.",
+    unnamed: "An agent of another release reports a finding that this release does not know. The finding keeps the severity that the agent gave it.",
   },
 };
 

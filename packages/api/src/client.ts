@@ -137,20 +137,8 @@ export class PatinaClient {
     return (await this.#callRoute(route, options, "return-undefined")) as Answer<R> | undefined;
   }
 
-  /**
-   * Calls `/readyz`. Agents up to 0.4.0 do not report their version there, so it is then read from their metrics. The
-   * version stays undefined if the caller may not read the metrics.
-   */
-  async readiness(knownVersion?: string): Promise<Answer<typeof API.getReadiness>> {
-    const readiness = await this.call(API.getReadiness);
-    const version = readiness.version ?? knownVersion ?? (await this.#versionFromMetrics());
-    return version === undefined ? readiness : { ...readiness, version };
-  }
-
-  /** Reads the version from a line such as `patina_info{version="0.4.0"} 1`. */
-  async #versionFromMetrics(): Promise<string | undefined> {
-    const metrics = await this.text(API.getMetrics.path).catch(() => "");
-    return /^patina_info\{.*version="([^"]*)"/m.exec(metrics)?.[1];
+  async readiness(): Promise<Answer<typeof API.getReadiness>> {
+    return this.call(API.getReadiness);
   }
 
   async transact(statements: readonly unknown[]): Promise<TransactionResult> {

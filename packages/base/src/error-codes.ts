@@ -220,7 +220,7 @@ export const ERRORS = {
     means: "The disk has no room for the database or for a copy of it.",
     remedy: "Free space on the disk that the message names." },
   "upgrade-refused": { http: 409, exit: EXIT.conflict,
-    means: "Installing the package would skip a release, disturb a restore, stop a cluster's last healthy agent, or lose a setting.",
+    means: "The package or a host has an unsupported release, or installing the package would skip a release, disturb a restore, stop a cluster's last healthy agent, or lose a setting.",
     remedy: "Remove the obstacle that the message names, and run `patina fleet upgrade PACKAGE` again." },
   "upgrade-failed": { http: 500, exit: EXIT.failed,
     means: "A host could not install the package, or its agent or registrar did not become ready. The upgrade stopped there.",

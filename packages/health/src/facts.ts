@@ -79,7 +79,7 @@ export interface Apps {
   readonly names: readonly string[];
   /** How many apps have each cause in each region, with the most common cause first. */
   readonly causes: readonly { readonly region: string; readonly cause: string; readonly apps: number }[];
-  /** A failing or starting machine of each of the first few apps that have one. Routers of 0.6.0 send none. */
+  /** A failing or starting machine of each of the first few apps that have one. */
   readonly examples?: readonly (ExampleMachine & { readonly app: string; readonly region: string })[];
   /** The apps that are local in a region where they are unhealthy. Undefined if there are none. */
   readonly local?: SomeNames;
@@ -126,9 +126,8 @@ export interface MostlyFailingApps {
 
 /** The unhealthy apps of the whole fleet. */
 export interface UnhealthyApps {
-  /** Routers of 0.4.0 do not send this field. */
+  /** This field and the next are missing if the router could not count the apps. */
   readonly emptied?: EmptiedApps;
-  /** Routers of 0.5.0 do not send this field. */
   readonly mostlyFailing?: MostlyFailingApps;
   /** The apps that have no healthy machine in any region, or in a region where they are local. */
   readonly down: Apps;
@@ -187,8 +186,6 @@ export interface ClusterFacts {
   readonly routerHosts?: readonly string[] | undefined;
   /** Undefined unless an agent with current data has reported the record. */
   readonly localApps?: LocalAppsRecord | undefined;
-  /** The running agents whose release does not know local apps. */
-  readonly beforeLocalApps?: SomeNames | undefined;
   /** Why the observer may not see all regions. It is set only for the global tier. */
   readonly partialView?: string | undefined;
   /** Agents that answer although they were revoked. */

@@ -42,8 +42,8 @@ export {
 } from "./impaired.ts";
 export { findingsForPeople, judgeFleet } from "./judge.ts";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.ts";
-export { agentsBeforeLocalApps, localAppFindings, localAppsCommand } from "./local-app-findings.ts";
-export { FIRST_WITH_LOCAL_APPS, isAtLeast, isSupported } from "./releases.ts";
+export { localAppFindings, localAppsCommand } from "./local-app-findings.ts";
+export { isAtLeast, isSupported, OLDEST_SUPPORTED, runsOldRelease } from "./releases.ts";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.ts";
 export { routerHostsAmong } from "./router-placement.ts";
 export { trafficOfHost, type WorkerTraffic } from "./traffic.ts";

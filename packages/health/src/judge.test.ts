@@ -165,9 +165,6 @@ test("no finding is lost or goes below a milder one", async () => {
 
 test.each([
   ["0.1.0", ["old-release"]],
-  ["0.3.0", ["old-release"]],
-  ["0.4.0", ["old-release"]],
-  ["0.5.0", ["old-release"]],
   ["0.6.0", ["old-release"]],
   ["0.7.0", []],
   ["0.10.0", []],
@@ -177,23 +174,11 @@ test.each([
   expect(reportedIn({ version }).map(({ name }) => name)).toEqual(names);
 });
 
-test("an agent of 0.3.0 is reported, and its unnamed findings keep their severities", () => {
-  expect(reportedIn({ warnings: ["a", "b"], problems: ["b"] }).map(({ severity }) => severity)).toEqual([
-    "warning",
-    "problem",
-  ]);
-  const report = {
-    by: "w",
-    workers: { alive: 1, dead: 2 },
-    notices: [{ worker: "w", text: "a" }],
-    checkpoints: null,
-  };
-  expect(
-    judgeFleet({ clusters: [factsOfReport("iad", report)] }).map(({ title, severity }) => [title, severity]),
-  ).toEqual([
-    ["2 workers in iad do not answer", "problem"],
-    ["w in iad runs an unsupported release", "warning"],
-    ["w in iad reports a fault", "warning"],
+test("an agent that is too old to tell its version, or to send a whole report, is reported", () => {
+  expect(reportedIn({ reasons: [] })).toMatchObject([{ name: "old-release" }]);
+  const report = { by: "w", workers: { alive: 1 }, notices: [], checkpoints: null };
+  expect(judgeFleet({ clusters: [factsOfReport("iad", report)] })).toMatchObject([
+    { name: "old-release", title: "w in iad runs an unsupported release", severity: "warning" },
   ]);
 });
 

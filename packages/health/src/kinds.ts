@@ -53,8 +53,8 @@ const NO_ROUTERS =
   "Workers keep resolving their own region's apps and the apps that they have cached, but see no changes from other regions";
 
 /**
- * The findings that agents have reported since 0.3.0 or earlier. Users' alerts select them in `patina_findings`, so
- * never add or remove a name here.
+ * The findings that the shipped alerts select in `patina_findings`. Users have copies of those alerts, so never add or
+ * remove a name here.
  */
 // prettier-ignore
 const ALERTED = {
@@ -193,8 +193,6 @@ const OTHERS = {
                           "Agents may return different endpoints for the same app"],
   "missing-local-apps":  ["problem", "lacks local apps that other clusters have", "Compare the clusters with `patina apps local list`, and add the missing patterns", "guide/operate/monitoring.md#local-apps",
                           "Lookups in that cluster can return another region's machines for those apps"],
-  "ignored-local-apps":  ["problem", "is too old for local apps", "Upgrade Patina on each such host, and restart its agent", "guide/operate/monitoring.md#local-apps",
-                          "Lookups at such an agent can return another region's machines for a local app"],
   "regionless-clients":  ["warning", "has clients that name no region", "Set the proxy's xDS locality or Consul datacenter, or point it at a worker in its region", "guide/use/lookups.md#keeping-an-app-in-its-region",
                           "Such a client keeps its last list of the local app, which may have another region's machines"],
   "silent-region":       ["problem", "is not sending heartbeats", "Check that its agents are running, and that they can reach global.apis", "runbooks/lost-region.md",

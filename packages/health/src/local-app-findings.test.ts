@@ -1,16 +1,16 @@
-/** How local apps are judged, and when clusters or agents are reported for lacking the rule. */
+/** How local apps are judged, and when clusters are reported for lacking the rule. */
 import { expect, test } from "vitest";
 import { type AppPlace, appStateOf, AppTally } from "./app-states.ts";
 import { emptiedInFleet } from "./emptied.ts";
 import type { ClusterFacts, LocalAppsRecord } from "./facts.ts";
 import { judgeFleet } from "./judge.ts";
-import { agentsBeforeLocalApps, localAppsCommand } from "./local-app-findings.ts";
-import { factsOfRegion, factsOfReport } from "./reports.ts";
+import { localAppsCommand } from "./local-app-findings.ts";
+import { factsOfRegion } from "./reports.ts";
 
 const NONE = new AppTally().apps;
 const having = (cluster: string, localApps?: LocalAppsRecord): ClusterFacts => ({ cluster, agents: [], localApps });
 const textsOf = (...clusters: ClusterFacts[]): string[] => judgeFleet({ clusters }).map(({ text }) => text);
-const OLD_REPORT = { by: "fra-1", workers: { alive: 1 }, unwell: [], notices: [], checkpoints: null };
+const REPORT = { by: "fra-1", workers: { alive: 1 }, unwell: [], notices: [], checkpoints: null };
 
 test("routers that a standalone fleet has gained are told to add its patterns", () => {
   const clusters = [having("iad", { patterns: ["*-cache", "db"] }), having("global", { patterns: [] })];
@@ -27,7 +27,7 @@ test("routers that a standalone fleet has gained are told to add its patterns", 
 });
 
 test("a cluster whose record is unknown or outdated does not differ", () => {
-  const report = { ...OLD_REPORT, localApps: { patterns: [] } };
+  const report = { ...REPORT, localApps: { patterns: [] } };
   const lost = factsOfRegion({ region: "syd", grade: "fresh", heardAgeMs: 0, failure: "timeout", report });
   const findings = judgeFleet({ clusters: [having("iad", { patterns: ["db"] }), having("fra"), lost] });
   expect(findings).toMatchObject([
@@ -39,17 +39,6 @@ test("a pattern that is being added or removed is no difference, and hides no ot
   const iad = having("iad", { patterns: ["added", "db"], changing: ["added", "removed"] });
   expect(textsOf(iad, having("fra", { patterns: ["removed"] }))).toEqual([
     "db is declared local in iad, but not in fra",
-  ]);
-});
-
-test("old agents matter only while some cluster has a local app", () => {
-  const versions = ["0.6.0", "0.7.0", "0.10.0", undefined, "0.6.1"];
-  const beforeLocalApps = agentsBeforeLocalApps(versions.map((version, at) => ({ name: `syd-${at}`, version })));
-  const old = [factsOfReport("fra", OLD_REPORT), { ...having("syd"), beforeLocalApps }];
-  expect(textsOf(having("iad", { patterns: [] }), ...old)).toEqual([]);
-  expect(textsOf(having("iad", { patterns: ["db"] }), ...old)).toEqual([
-    "fra-1 in fra is too old for local apps: fra-1 runs a release before 0.7.0",
-    "2 workers in syd are too old for local apps: syd-0, syd-4 run a release before 0.7.0",
   ]);
 });
 

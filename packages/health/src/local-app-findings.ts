@@ -1,16 +1,13 @@
 /**
  * Reports where the rule for local apps is not in force. Each cluster keeps its own record of the apps whose lookups stay
- * in the caller's region, so a cluster can lack a pattern that others have. An agent of an earlier release ignores the
- * record. In both cases, a client can be sent to another region's database.
+ * in the caller's region, so a cluster can lack a pattern that others have. A client can then be sent to another
+ * region's database.
  */
 import { shellWord } from "./advice.ts";
 import { type ClusterFacts, GLOBAL, type SomeNames } from "./facts.ts";
-import { conjugateForCount, type Finding, findingOf, titleOf } from "./finding.ts";
-import { kindOf } from "./kinds.ts";
-import { FIRST_WITH_LOCAL_APPS, isAtLeast } from "./releases.ts";
+import { conjugateForCount, type Finding, findingOf } from "./finding.ts";
 import { abbreviatedList, shortList } from "./words.ts";
 
-const NAMED_MAX = 5;
 /** The most patterns in a suggested command. If more are missing, the finding names them after that command has run. */
 const SUGGESTED_MAX = 20;
 
@@ -18,21 +15,12 @@ export function hasLocalApps(clusters: readonly ClusterFacts[]): boolean {
   return clusters.some(({ localApps }) => (localApps?.patterns.length ?? 0) > 0);
 }
 
-/** Selects the agents that are known to ignore local apps. */
-export function agentsBeforeLocalApps(
-  agents: readonly { readonly name: string; readonly version: string | undefined }[],
-): SomeNames {
-  const old = agents.filter(({ version }) => version !== undefined && !isAtLeast(version, FIRST_WITH_LOCAL_APPS));
-  const names = old.map(({ name }) => name).sort();
-  return { count: names.length, names: names.slice(0, NAMED_MAX) };
-}
-
 export function localAppFindings(clusters: readonly ClusterFacts[]): Finding[] {
   if (!hasLocalApps(clusters)) return [];
   const changing = new Set(clusters.flatMap(({ localApps }) => localApps?.changing ?? []));
   const declared = new Set(clusters.flatMap(({ localApps }) => localApps?.patterns ?? []));
   const settled = [...declared].filter((pattern) => !changing.has(pattern)).sort();
-  return clusters.flatMap((facts) => [...missingPatternFindings(facts, settled, clusters), ...oldAgentFindings(facts)]);
+  return clusters.flatMap((facts) => missingPatternFindings(facts, settled, clusters));
 }
 
 /**
@@ -56,15 +44,6 @@ function missingPatternFindings(
       ? "Lookups at the routers can return any region's machines for these apps, and a new region would lack the rule too"
       : `Lookups in ${cluster} can return another region's machines for these apps`;
   return [findingOf("missing-local-apps", cluster, { text: detail, detail, remedy, impact })];
-}
-
-function oldAgentFindings({ cluster, beforeLocalApps }: ClusterFacts): Finding[] {
-  const { count = 0, names = [] } = beforeLocalApps ?? {};
-  const [agent] = names;
-  if (agent === undefined) return [];
-  const title = titleOf(cluster, agent, count, kindOf("ignored-local-apps").title);
-  const detail = `${abbreviatedList(names, count)} ${conjugateForCount("runs", count)} a release before ${FIRST_WITH_LOCAL_APPS}`;
-  return [findingOf("ignored-local-apps", cluster, { agent, count, detail, text: `${title}: ${detail}` })];
 }
 
 /** Continues a finding's impact, to explain why it names apps that may be healthy in another region. */

@@ -4,12 +4,22 @@
  */
 import type { Reported } from "./facts.ts";
 
+export interface Readiness {
+  readonly version?: string | undefined;
+  readonly reasons?: readonly string[] | undefined;
+  readonly findings?: readonly Reported[] | undefined;
+}
+
 /** The previous release. A running fleet must be upgraded one release at a time. */
-const OLDEST_SUPPORTED = "0.7.0";
-export const FIRST_WITH_LOCAL_APPS = "0.7.0";
+export const OLDEST_SUPPORTED = "0.7.0";
 
 export function isSupported(version: string): boolean {
   return isAtLeast(version, OLDEST_SUPPORTED);
+}
+
+/** Judges a `/readyz` response. A supported agent gives its version to every caller that it gives `reasons`. */
+export function runsOldRelease({ version, reasons }: Readiness): boolean {
+  return version === undefined ? reasons !== undefined : !isSupported(version);
 }
 
 /** This avoids `localeCompare`, whose first call takes about 30 ms. */

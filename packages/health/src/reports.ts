@@ -10,19 +10,11 @@ import {
   type FleetFacts,
   GLOBAL,
   type LocalAppsRecord,
-  type SomeNames,
   type UnhealthyApps,
   type Reported,
 } from "./facts.ts";
-import { isSupported, oldRelease } from "./releases.ts";
+import { oldRelease, type Readiness, runsOldRelease } from "./releases.ts";
 import { count } from "./words.ts";
-
-interface Readiness {
-  readonly version?: string | undefined;
-  readonly warnings?: readonly string[] | undefined;
-  readonly problems?: readonly string[] | undefined;
-  readonly findings?: readonly Reported[] | undefined;
-}
 
 /** One agent's summary of its cluster. */
 export interface Report {
@@ -41,17 +33,14 @@ export interface Report {
   readonly notices: readonly {
     readonly worker: string;
     readonly text: string;
-    readonly isProblem?: boolean | undefined;
-    readonly name?: string | undefined;
-    readonly severity?: Reported["severity"] | undefined;
+    readonly name: string;
+    readonly severity: Reported["severity"];
     readonly agents?: number | undefined;
   }[];
   readonly checkpoints: Backup | null;
   /** The cluster's hosts on which a router runs. */
   readonly routerHosts?: readonly string[] | undefined;
   readonly localApps?: LocalAppsRecord | undefined;
-  /** The agents that are too old for local apps. A report without this field comes from such an agent. */
-  readonly beforeLocalApps?: SomeNames | undefined;
 }
 
 /** A router's summary of a region. */
@@ -74,29 +63,21 @@ export interface Overview {
  */
 const STATES = { dead: "silent", stopped: "stopped", behind: "unready" } as const;
 
-/**
- * Extracts the findings from a `/readyz` response. An unsupported release sends only unnamed warnings, which are
- * included so that none of its problems is hidden.
- */
-export function reportedIn({ version, findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
-  const agentFindings =
-    findings ??
-    warnings.map((text): Reported => ({
-      name: "unnamed",
-      severity: problems.includes(text) ? "problem" : "warning",
-      text,
-    }));
-  return version === undefined || isSupported(version) ? agentFindings : [oldRelease(version), ...agentFindings];
+/** Extracts the findings from a `/readyz` response. */
+export function reportedIn(readiness: Readiness): readonly Reported[] {
+  const { version, findings = [] } = readiness;
+  return runsOldRelease(readiness) ? [oldRelease(version), ...findings] : findings;
 }
 
 export function factsOfReport(cluster: string, report: Report): ClusterFacts {
+  // Every supported release sends `unwell`, so a report without it says only that its sender is too old.
+  if (report.unwell === undefined)
+    return { cluster, agents: [{ name: report.by, state: "running", reported: [oldRelease()] }] };
   // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
   const notices = report.notices.filter(({ name }) => name !== "unready-agent");
   const agents = [...unhealthyAgents(report), ...notices.map(factsOfNotice)];
-  // Every supported release sends `unwell`, so a report without it earns its sender a warning about its release.
-  if (report.unwell === undefined) agents.push({ name: report.by, state: "running", reported: [oldRelease()] });
-  const { checkpoints, routerHosts, localApps, beforeLocalApps = { count: 1, names: [report.by] } } = report;
-  return { cluster, agents, backup: checkpoints ?? undefined, routerHosts, localApps, beforeLocalApps };
+  const { checkpoints, routerHosts, localApps } = report;
+  return { cluster, agents, backup: checkpoints ?? undefined, routerHosts, localApps };
 }
 
 function unhealthyAgents({ workers: countByState, unwell }: Report): AgentFacts[] {
@@ -111,9 +92,7 @@ function unhealthyAgents({ workers: countByState, unwell }: Report): AgentFacts[
   return agents;
 }
 
-function factsOfNotice(notice: Report["notices"][number]): AgentFacts {
-  const defaultSeverity = notice.isProblem === true ? "problem" : "warning";
-  const { worker, text, agents, name = "unnamed", severity = defaultSeverity } = notice;
+function factsOfNotice({ worker, text, agents, name, severity }: Report["notices"][number]): AgentFacts {
   return { name: worker, state: "running", agents, reported: [{ name, severity, text }] };
 }
 

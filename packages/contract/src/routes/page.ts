@@ -25,7 +25,7 @@ const tileState = named("TileState", () =>
 /** The fields of a cluster's health report. `NEWER` is the text "Missing from agents of an earlier release." */
 const reportFields = () => {
   const isProblem = z.boolean().optional().describe(`True if the notice makes \`patina status\` fail. ${NEWER}`);
-  const kind = { name: z.string().optional().describe(NEWER), severity: severity().optional() };
+  const kind = { name: z.string(), severity: severity() };
   const agents = z.int().optional().describe("The number of agents that report this notice.");
   const unwell = z.object({
     worker: z.string(),
@@ -61,7 +61,8 @@ const reportFields = () => {
       .optional()
       .describe(`The hosts of this cluster on which a router runs. Absent if they are not all known. ${NEWER}`),
     localApps: localApps().optional().describe(`Absent while the reporting agent is not ready. ${NEWER}`),
-    beforeLocalApps: someNames().optional().describe(`The running agents that are too old for local apps. ${NEWER}`),
+    // Release 0.7.0 takes a report without this field for that of an agent which ignores local apps.
+    beforeLocalApps: someNames().optional().describe("Always empty."),
     tiles: z
       .array(z.tuple([z.string(), tileState()]))
       .optional()

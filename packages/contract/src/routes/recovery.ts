@@ -161,7 +161,6 @@ export const recoveryRoutes = declare({
         ageMs: z
           .int()
           .nullable()
-          .optional()
           .describe("The age of the newest checkpoint. Just after a restore, that checkpoint has no note."),
       }),
     ),

@@ -4,7 +4,7 @@
  * time, and only while somebody is requesting reports.
  */
 import { type Daemon, localAppsWithChanges } from "@patina/daemon";
-import { agentsBeforeLocalApps, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
+import { reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
 import type { RegionalContext } from "../context.ts";
 import type { ClusterReport, WorkerState } from "../overview-documents.ts";
 import { ChangeCounter } from "./change-counter.ts";
@@ -53,14 +53,13 @@ export class ClusterReporter {
     this.#readiness.pollIfDue(roster.running);
     // The hosts of this cluster on which a router (a server of the global index) runs.
     const routerHosts = routerHostsAmong(roster.apis, this.#worker.routers?.());
-    const versions = [...this.#readiness.byNode].map(([node, { version }]) => ({ name: roster.nameOf(node), version }));
     const summary = {
       ...roster.summary((node) => this.#readiness.byNode.get(node)?.reasons, this.#worker.workerTraffic),
       notices: this.#notices(roster),
       ...(routerHosts && { routerHosts }),
       // An agent that is not ready may have an outdated record, which would look like a difference between clusters.
       ...(this.#daemon.agent.readiness().ready && { localApps: localAppsWithChanges(this.#daemon) }),
-      beforeLocalApps: agentsBeforeLocalApps(versions),
+      beforeLocalApps: { count: 0, names: [] },
     };
     if (!isDetailed && searchText === undefined) return summary;
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
@@ -95,7 +94,7 @@ export class ClusterReporter {
         byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents });
       }
     }
-    const rankOf = ({ severity = "warning" }: Notice): number => SEVERITIES.indexOf(severity);
+    const rankOf = ({ severity }: Notice): number => SEVERITIES.indexOf(severity);
     return [...byText.values()].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, NOTICES_MAX);
   }
 }

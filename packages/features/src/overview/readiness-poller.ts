@@ -5,7 +5,6 @@
  */
 import { PatinaClient } from "@patina/api";
 import type { Answer, API } from "@patina/contract";
-import { isSupported } from "@patina/health";
 import { systemNow } from "@patina/system";
 
 /** How many members one round polls. At this rate, 5,000 members take about three minutes. */
@@ -30,10 +29,7 @@ export class ReadinessPoller {
     const batch = [...running].slice(this.#pollOffset, this.#pollOffset + ASKED_PER_ROUND);
     this.#pollOffset += ASKED_PER_ROUND;
     for (const [node, api] of batch) {
-      // Old agents omit their release from the response, and finding it out costs a second request. Passing the known
-      // version saves that request. An unsupported version is not passed, so that an upgrade is noticed.
-      const { version = "" } = this.byNode.get(node) ?? {};
-      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness().then(
         (readiness) => this.byNode.set(node, readiness),
         () => this.byNode.delete(node), // Membership decides whether the agent is dead.
       );

@@ -6,10 +6,9 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsBeforeLocalApps, type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
+import { type ClusterFacts, routerHostsAmong, shellWord } from "@patina/health";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, rankByFitness } from "@patina/operator";
 import { hostId } from "@patina/security";
-import { systemNow } from "@patina/system";
 import { pendingRestoreAt } from "../../steps/pending-restore.ts";
 import { WorkerHostIndex } from "../../steps/worker-host-index.ts";
 import { agentFacts, type AgentState, ownCertificateWarning } from "./agents.ts";
@@ -72,13 +71,13 @@ export async function gatherClusterStatus(
   const isAnyDown = reportedDown !== "none" || up.length < agents.length;
 
   // Ask the responding agents for details. If an agent is down, also read the backup store, which may hold the reason.
-  const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore, localAppFacts] = await Promise.all([
+  const [apps, backupAtAgents, memberFacts, storeResult, pendingRestore, localApps] = await Promise.all([
     countApps(cluster, up),
     fetchBackupState(up),
     membershipFacts(cluster, up, fleet.global),
     isAnyDown ? readStoreFacts(fleet, cluster, isAllDown) : undefined,
     up[0] === undefined ? undefined : pendingRestoreAt(up[0].api),
-    fetchLocalAppFacts(probed),
+    fetchLocalApps(ready),
   ]);
   const { ageMs: checkpointAgeInStoreMs, isCheckpointUnknown, ...storeFacts } = storeResult ?? {};
 
@@ -100,7 +99,7 @@ export async function gatherClusterStatus(
     ...backupAtAgents,
     ...memberFacts,
     ...storeFacts,
-    ...localAppFacts,
+    localApps,
     pendingRestore,
     isSwitching: probed.some(({ readiness }) => readiness?.restore !== undefined),
     ownEnding: ownCertificateWarning(fleet, cluster, agentWarnings),
@@ -181,10 +180,7 @@ async function fetchBackupState(agents: readonly FleetAgent[]): Promise<Pick<Clu
       if (isDenied(answer)) refusal = answer.message;
       continue;
     }
-    // Agents up to 0.5.0 report no age. Each note records a checkpoint, except `verified`, which records a test restore.
-    const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
-    const ageMs = taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));
-    return { backup: { ageMs: answer.ageMs ?? ageMs, waitingMs: answer.waitingMs } };
+    return { backup: { ageMs: answer.ageMs, waitingMs: answer.waitingMs } };
   }
   return { refusal };
 }
@@ -193,23 +189,13 @@ async function fetchBackupState(agents: readonly FleetAgent[]): Promise<Pick<Clu
  * Reads the cluster's record of local apps from a ready agent, because any other may have an outdated record. The record
  * stays unknown if no such agent responds.
  */
-async function fetchLocalAppFacts(
-  probed: readonly AgentState[],
-): Promise<Pick<ClusterFacts, "localApps" | "beforeLocalApps">> {
-  const agents = probed.map(({ agent: name, fleetAgent: { api }, readiness }) => ({
-    name,
-    api,
-    isReady: readiness?.ready === true,
-    version: readiness?.version,
-  }));
-  const beforeLocalApps = agentsBeforeLocalApps(agents);
-  const able = agents.filter((it) => it.isReady && agentsBeforeLocalApps([it]).count === 0);
-  for (const { api } of able.slice(0, COMPARED_MAX)) {
+async function fetchLocalApps(ready: readonly FleetAgent[]): Promise<ClusterFacts["localApps"]> {
+  for (const { api } of ready.slice(0, COMPARED_MAX)) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
     const localApps = await client.call(API.getLocalApps, { query: { changing: true } }).catch(() => undefined);
-    if (localApps !== undefined) return { localApps, beforeLocalApps };
+    if (localApps !== undefined) return localApps;
   }
-  return { beforeLocalApps };
+  return undefined;
 }
 
 type Members = Answer<typeof API.listMembers>;

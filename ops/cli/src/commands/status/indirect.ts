@@ -169,7 +169,6 @@ function mergeFacts(direct: ClusterFacts, indirect: ClusterFacts | undefined): C
     isAllAsked: false,
     backup: direct.backup ?? indirect?.backup,
     localApps: direct.localApps ?? indirect?.localApps,
-    beforeLocalApps: indirect?.beforeLocalApps ?? direct.beforeLocalApps,
     waiting,
     storeFailure: waiting === undefined ? direct.storeFailure : undefined,
   };

@@ -7,11 +7,12 @@ import {
   areNeighbours,
   combined,
   failedCheckpoint,
-  ignoredLocalApps,
   lastHealthyAgent,
   rejectedSettings,
   skippedRelease,
   unfinishedRestore,
+  unsupportedHosts,
+  unsupportedPackage,
 } from "./refusals.ts";
 
 test.each([
@@ -27,14 +28,43 @@ test.each([
 });
 
 test("no release may be skipped by an installed package, a running agent or a skipped one", () => {
+  const stopped = agentOf("iad-1", { installed: OLD, agent: DISABLED });
+  const notRestarted = agentOf("iad-2", { installed: NEW }, { readiness: { ready: true, version: "0.7.0" } });
+  const agents = [stopped, notRestarted, agentOf("iad-3", { installed: NEW })];
+  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, version: "0.7.1" } });
+  expect(skippedRelease(agents, clusters, packageOf("0.9.0"))?.message).toMatch(
+    /iad-1 \(0.7.0\), iad-2 \(0.7.0\).* enrolled \(0.7.1\)$/,
+  );
+  expect(skippedRelease(agents, clusters, NEW)).toBeUndefined();
+});
+
+test("a package before 0.7.0 is refused, although it is a neighbour of the hosts' release", () => {
+  expect(unsupportedPackage(packageOf("0.6.9"))).toMatchObject({
+    code: "upgrade-refused",
+    hint: expect.stringContaining("the `patina` command of 0.7.0"),
+  });
+  expect([OLD, NEW].map(unsupportedPackage)).toEqual([undefined, undefined]);
+});
+
+test("a host before 0.7.0 is refused, whether it is stopped, not yet restarted, or skipped", () => {
   const stopped = agentOf("iad-1", { installed: packageOf("0.6.0"), agent: DISABLED });
   const notRestarted = agentOf("iad-2", {}, { readiness: { ready: true, version: "0.6.0" } });
   const agents = [stopped, notRestarted, agentOf("iad-3")];
-  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, version: "0.5.0" } });
-  expect(skippedRelease(agents, clusters, NEW)?.message).toMatch(
-    /iad-1 \(0.6.0\), iad-2 \(0.6.0\).* enrolled \(0.5.0\)$/,
-  );
-  expect(skippedRelease(agents, clustersOf(agents), OLD)).toBeUndefined();
+  const clusters = clustersOf(agents, { name: "enrolled", readiness: { ready: true, reasons: [] } });
+  expect(unsupportedHosts(agents, clusters)).toMatchObject({
+    code: "upgrade-refused",
+    message: expect.stringMatching(/: iad-1 \(0.6.0\), iad-2 \(0.6.0\).* enrolled \(unknown version\)$/),
+    hint: expect.stringContaining("First upgrade them to 0.7.0"),
+  });
+});
+
+test("a host is not taken for an old one because it is down, or hides its version from the caller", () => {
+  const agents = [agentOf("iad-1"), agentOf("iad-2", { installed: NEW })];
+  const skipped = [
+    { name: "down", readiness: undefined },
+    { name: "discreet", readiness: { ready: true } },
+  ];
+  expect(unsupportedHosts(agents, clustersOf(agents, ...skipped))).toBeUndefined();
 });
 
 test.each([
@@ -79,14 +109,11 @@ test("running agents are not taken for failed ones because the workstation canno
   expect(obstacle(agents)).toContain("iad-1 is running, but");
 });
 
-test("a downgrade names all that must be removed first", () => {
+test("a refusal names all obstacles at once", () => {
   const rejections = [{ address: "iad-1.internal", text: "iad.local.toml:1: unknown key later" }];
-  const older = packageOf("0.6.0");
-  const error = combined([rejectedSettings(rejections, older), ignoredLocalApps(["db", "*-cache", "db"], older)]);
-  expect(error).toMatchObject({ code: "upgrade-refused" });
-  expect(error?.message).toMatch(/iad-1.internal: iad.local.toml:1: unknown key later\n0.6.0 ignores local apps/);
-  expect(error?.hint).toContain("`patina apps local remove '*-cache' db`");
-  expect(
-    combined([rejectedSettings([], older), ignoredLocalApps([], older), ignoredLocalApps(["db"], OLD)]),
-  ).toBeUndefined();
+  const restoring = { cluster: "fra", members: [], isRestoring: true };
+  const error = combined([rejectedSettings(rejections, OLD), unfinishedRestore([restoring])]);
+  expect(error).toMatchObject({ code: "upgrade-refused", hint: expect.stringMatching(/Nothing was changed.$/) });
+  expect(error?.message).toMatch(/iad-1.internal: iad.local.toml:1: unknown key later\na restore of fra/);
+  expect(combined([rejectedSettings([], OLD), unfinishedRestore([])])).toBeUndefined();
 });

@@ -1,6 +1,6 @@
 /** Decides when `patina fleet upgrade` must not go on. Each function returns the error to throw, or undefined. */
 import { AppError } from "@patina/base";
-import { FIRST_WITH_LOCAL_APPS, isAtLeast, localAppsCommand, shortList } from "@patina/health";
+import { isAtLeast, isSupported, OLDEST_SUPPORTED, runsOldRelease, shortList } from "@patina/health";
 import type { PackageIdentity } from "../debian-package.ts";
 import { type Agent, type ClusterState, isReady, mayBeServing, peersOf, type Turn, versionsOf } from "./plan.ts";
 
@@ -14,6 +14,32 @@ function refusal(message: string, hint: string): AppError {
   return new AppError("upgrade-refused", message, { hint });
 }
 
+const OLDER_RELEASES = "ops/guide/operate/upgrading.md#from-an-older-release";
+
+export function unsupportedPackage({ version }: PackageIdentity): AppError | undefined {
+  if (isSupported(version)) return undefined;
+  return refusal(
+    `this command cannot install ${version}, because it supports only ${OLDEST_SUPPORTED} and later`,
+    `First bring the whole fleet to ${OLDEST_SUPPORTED}, and then use the \`patina\` command of ${OLDEST_SUPPORTED}, which checks what an earlier release would lose. See ${OLDER_RELEASES}. Nothing was changed.`,
+  );
+}
+
+/** The agents that the command skips count too, because they would run beside the package. */
+export function unsupportedHosts(agents: readonly Agent[], clusters: readonly ClusterState[]): AppError | undefined {
+  const installed = agents.flatMap(({ name, host: { installed: it } }) =>
+    it === undefined || isSupported(it.version) ? [] : `${name} (${it.version})`,
+  );
+  const running = [...agents, ...clusters.flatMap(({ members }) => members)].flatMap(({ name, readiness: it }) =>
+    it === undefined || !runsOldRelease(it) ? [] : `${name} (${it.version ?? "unknown version"})`,
+  );
+  const old = [...new Set([...installed, ...running])];
+  if (old.length === 0) return undefined;
+  return refusal(
+    `this command supports only ${OLDEST_SUPPORTED} and later, but these hosts have an older release: ${shortList(old)}`,
+    `First upgrade them to ${OLDEST_SUPPORTED}, with the \`patina\` command and the upgrade page of ${OLDEST_SUPPORTED}. See ${OLDER_RELEASES}. Nothing was changed.`,
+  );
+}
+
 /** Patch versions belong to one release. The first release of a major version is taken to follow any of the last. */
 export function areNeighbours(one: string, other: string): boolean {
   const [older, newer] = isAtLeast(one, other) ? [other, one] : [one, other];
@@ -22,7 +48,7 @@ export function areNeighbours(one: string, other: string): boolean {
   return nextMajor === major ? nextMinor - minor <= 1 : nextMajor === major + 1 && nextMinor === 0;
 }
 
-/** The agents that the command skips count too, because they would run beside the package. */
+/** As in `unsupportedHosts`, the skipped agents count too. */
 export function skippedRelease(
   agents: readonly Agent[],
   clusters: readonly ClusterState[],
@@ -97,20 +123,6 @@ function lastAgentError(agent: Agent, down: readonly string[]): AppError {
   return refusal(
     `${name} is the last healthy agent of ${cluster}, because these are down: ${shortList(down)}`,
     "Start one of them, or remove the hosts that are gone for good. `patina status` has the commands.",
-  );
-}
-
-export function knowsLocalApps(version: string | undefined): boolean {
-  return version !== undefined && isAtLeast(version, FIRST_WITH_LOCAL_APPS);
-}
-
-/** `patterns` are the local apps of all clusters. */
-export function ignoredLocalApps(patterns: readonly string[], { version }: PackageIdentity): AppError | undefined {
-  if (patterns.length === 0 || knowsLocalApps(version)) return undefined;
-  const unique = [...new Set(patterns)].sort();
-  return refusal(
-    `${version} ignores local apps, so the clients of ${shortList(unique)} could fail over to other regions`,
-    `If you accept that failover, first run \`${localAppsCommand("remove", unique)}\`.`,
   );
 }
 

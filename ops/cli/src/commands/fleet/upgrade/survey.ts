@@ -10,7 +10,6 @@ import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER, mapLimited, rememberCluste
 import { apiOf, type FleetHost } from "@patina/provisioning";
 import { findCluster } from "../../../contexts/discover-cluster.ts";
 import { note } from "../../../output.ts";
-import { localAppsAt } from "../../../steps/local-app-losses.ts";
 import { WorkerHostIndex } from "../../../steps/worker-host-index.ts";
 import { probeAgentState } from "../../status/agents.ts";
 import { gatherClusterStatus } from "../../status/cluster.ts";
@@ -18,7 +17,7 @@ import type { DebianPackage } from "../debian-package.ts";
 import { readOverSsh } from "../ssh.ts";
 import { hostStateIn, inspectStep, rejectionsIn, trialStep } from "./host-scripts.ts";
 import { type Agent, type ClusterState, isReady, type Member, type Turn } from "./plan.ts";
-import { knowsLocalApps, type Rejection } from "./refusals.ts";
+import type { Rejection } from "./refusals.ts";
 
 const TIMEOUT_MS = 3000;
 /** By default, a jump host's sshd begins to drop connections when ten are logging in. */
@@ -163,21 +162,4 @@ export async function findRejections({ user, target }: Site, turns: readonly Tur
     return rejectionsIn(output).map((text) => ({ address, text }));
   };
   return (await mapLimited(addresses, tryOn, CONNECTIONS_MAX)).flat();
-}
-
-/**
- * Returns the local apps of all clusters, and names the clusters whose record no responding agent can read. An outage must
- * not block the downgrade that would end it.
- */
-export async function findLocalApps({ clusters, agents }: Survey): Promise<{ patterns: string[]; unread: string[] }> {
-  const patterns: string[] = [];
-  const unread: string[] = [];
-  for (const { cluster, members } of clusters) {
-    const able = members.filter(({ readiness }) => knowsLocalApps(readiness?.version));
-    const api = (able.find(isReady) ?? able[0])?.api;
-    if (api !== undefined) patterns.push(...(await localAppsAt(new PatinaClient(api))).patterns);
-    else if (agents.some((it) => it.cluster === cluster && knowsLocalApps(it.host.installed?.version)))
-      unread.push(cluster);
-  }
-  return { patterns, unread };
 }

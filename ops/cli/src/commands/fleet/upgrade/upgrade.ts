@@ -8,7 +8,7 @@
  */
 import { dirname, join, resolve } from "node:path";
 import { AppError, asAppError, EXIT, must } from "@patina/base";
-import { isAtLeast, shellWord, shortList } from "@patina/health";
+import { shellWord, shortList } from "@patina/health";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { FleetDir, type FleetHost } from "@patina/provisioning";
 import { type Command, InvalidArgumentError, Option } from "commander";
@@ -38,12 +38,12 @@ import {
 } from "./plan.ts";
 import {
   combined,
-  ignoredLocalApps,
-  knowsLocalApps,
   lastHealthyAgent,
   rejectedSettings,
   skippedRelease,
   unfinishedRestore,
+  unsupportedHosts,
+  unsupportedPackage,
 } from "./refusals.ts";
 import {
   type CheckpointOutcome,
@@ -53,11 +53,9 @@ import {
   takeTurn,
   whyNoCheckpoint,
 } from "./rollout.ts";
-import { type Cluster, findLocalApps, findRejections, type Site, type Survey, surveyFleet } from "./survey.ts";
+import { type Cluster, findRejections, type Site, type Survey, surveyFleet } from "./survey.ts";
 
 const WAIT_MS = 300_000;
-/** Earlier agents reject the event `upgrade`. */
-const FIRST_WITH_EVENT = "0.7.0";
 const IF_INTERRUPTED =
   "A host finishes the installation or restart that it has begun. Run the command again to do the rest.";
 
@@ -119,6 +117,7 @@ function parseWait(text: string): number {
 
 async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   const target = readPatinaPackage(path);
+  throwIfRefused(unsupportedPackage(target));
   const dir = new FleetDir(flags.dir);
   const hosts = dir.read().machines;
   assertClustersAreListed(hosts, flags);
@@ -127,13 +126,14 @@ async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   useCaller(site.fleet, process.env);
 
   const survey = await surveyFleet(site);
+  throwIfRefused(unsupportedHosts(survey.agents, survey.clusters));
   if (survey.agents.length === 0) throw noUsableHost(survey, flags);
   const turns = turnsFor(survey.agents, survey.clusters, target);
   const run: Run = { path, flags, site, survey, turns, direction: directionOf(survey.agents, target) };
-  const warnings = turns.length === 0 ? [] : await assertAllowed(run);
+  if (turns.length > 0) await assertAllowed(run);
   const progress: Progress = { checkpoints: [], outcomes: new Map() };
   if (turns.length > 0 || flags.dryRun === true) {
-    if (!(await confirmOrReportDryRun(flags, [...planOf(run), ...warnings]))) return;
+    if (!(await confirmOrReportDryRun(flags, planOf(run)))) return;
     await recorded(run, async () => carryOut(run, progress)).catch((thrown: unknown) => {
       report(run, progress);
       throw thrown;
@@ -171,25 +171,22 @@ function noUsableHost({ skipped }: Survey, { dir, sshUser }: UpgradeFlags): AppE
   });
 }
 
-/** Throws `upgrade-refused`, or returns the plan's warnings. */
-async function assertAllowed({ site, survey, turns, direction }: Run): Promise<string[]> {
+function throwIfRefused(refusal: AppError | undefined): void {
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Throws `upgrade-refused`. The package is tried on the hosts last, because that is slow. */
+async function assertAllowed({ site, survey, turns }: Run): Promise<void> {
   const { agents, clusters } = survey;
   const { target } = site;
-  const early = combined([
-    skippedRelease(agents, clusters, target),
-    unfinishedRestore(clusters),
-    ...clusters.map((cluster) => lastHealthyAgent(turns, cluster)),
-  ]);
-  if (early !== undefined) throw early;
-  const losesLocalApps = direction === "downgrade" && !knowsLocalApps(target.version);
-  const { patterns, unread } = losesLocalApps ? await findLocalApps(survey) : { patterns: [], unread: [] };
-  const late = combined([
-    rejectedSettings(await findRejections(site, turns), target),
-    ignoredLocalApps(patterns, target),
-  ]);
-  if (late !== undefined) throw late;
-  if (unread.length === 0) return [];
-  return [`go on without checking the local apps of ${shortList(unread)}, where no running agent knows of local apps`];
+  throwIfRefused(
+    combined([
+      skippedRelease(agents, clusters, target),
+      unfinishedRestore(clusters),
+      ...clusters.map((cluster) => lastHealthyAgent(turns, cluster)),
+    ]),
+  );
+  throwIfRefused(combined([rejectedSettings(await findRejections(site, turns), target)]));
 }
 
 function changedClusters({ survey, turns }: Run): Cluster[] {
@@ -218,24 +215,15 @@ function planOf(run: Run): string[] {
   ];
 }
 
-/** Records the run in the audit log. If only the new agents can do that, the event appears once the run has succeeded. */
+/** Records the run in the audit log. */
 async function recorded(run: Run, work: () => Promise<void>): Promise<void> {
-  const { site, flags } = run;
+  const { site } = run;
   const changed = changedClusters(run);
-  const { cluster, members } = changed.find((it) => it.cluster === GLOBAL_CLUSTER) ?? must(changed[0], "a cluster");
+  const { cluster } = changed.find((it) => it.cluster === GLOBAL_CLUSTER) ?? must(changed[0], "a cluster");
   const event = new CommandAuditEvent(site.fleet, cluster, "upgrade", `to ${site.target.version}`);
-  const canRecordBefore = members.every(({ readiness }) =>
-    isAtLeast(readiness?.version ?? FIRST_WITH_EVENT, FIRST_WITH_EVENT),
-  );
-  const canRecordAfter = isAtLeast(site.target.version, FIRST_WITH_EVENT);
   setInterruptMessage(IF_INTERRUPTED);
-  if (!canRecordAfter && flags.reason !== undefined)
-    note(`\`patina events\` will not show the reason, because agents of ${site.target.version} cannot record it.`);
-  if (canRecordBefore && canRecordAfter) await event.begin(IF_INTERRUPTED);
-  await event.runAndRecordOutcome(async () => {
-    await work();
-    if (!canRecordBefore && canRecordAfter) await event.begin("All reachable hosts have the package.");
-  });
+  await event.begin(IF_INTERRUPTED);
+  await event.runAndRecordOutcome(work);
 }
 
 async function carryOut(run: Run, { checkpoints, outcomes }: Progress): Promise<void> {

@@ -88,7 +88,7 @@ export function addInstancesRoute(server: Hono, { daemon, appReader, workers, wo
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
     if (appSummary === undefined) {
-      // A caller, such as a router of 0.6.0, takes this response as proof that the region lacks the app. `generation`
+      // A caller takes this response as proof that the region lacks the app. `generation`
       // rises with each restore, so the caller can check that the response does not predate the last one.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,

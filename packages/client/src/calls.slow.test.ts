@@ -218,22 +218,6 @@ test("a watch does not return to a first agent that cannot tell where the app is
   expect([seen, a.requests, b.requests, retried.length]).toEqual([["b", "a"], 4, 1, 1]);
 });
 
-test("a watch passes over agents of 0.3.0 and older, whose lists ignore the tags, and reports them", async () => {
-  const snapshotOf = (more: object): string =>
-    `${JSON.stringify({ snapshot: { app: "web", regions: [{ region: "iad" }], ...more }, token: "1" })}\n`;
-  const older = await serve((_, response) => void response.write(snapshotOf({ endpoints: [{ id: "untagged" }] })));
-  const oldest = await serve((_, response) => void response.write('{"region":"iad","machines":[]}\n'));
-  const current = await serve((_, response) => void response.write(snapshotOf({ endpoints: [], complete: true })));
-  const reported: string[] = [];
-  const patina = connect([older.url, oldest.url, current.url], { onRetry: ({ message }) => reported.push(message) });
-  const watch = patina.watch("web", { tags: ["a"] });
-  expect((await watch.next()).value).toMatchObject({ endpoints: [], complete: true });
-  await watch.return();
-  expect(reported).toEqual(
-    [older, oldest].map(({ url }): unknown => expect.stringContaining(`${url} runs Patina 0.3.0 or older`)),
-  );
-});
-
 const refusing =
   (status: number, text: string, type = "application/json"): RequestListener =>
   (_, response) =>

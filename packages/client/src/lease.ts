@@ -26,7 +26,7 @@ export interface Lease {
 export interface LeaseOptions {
   /**
    * Called when a renewal shows that an operator has restored the region or rolled it back. The lease's rows may then
-   * be those of a checkpoint, so write them again. Agents up to 0.5.0 do not report restores.
+   * be those of a checkpoint, so write them again.
    */
   readonly onRestore?: (generation: number) => void;
 }

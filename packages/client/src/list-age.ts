@@ -17,8 +17,8 @@ interface AgeLine {
 }
 
 /**
- * The most delay that an agent can leave unreported. Agents of release 0.4.0 do not report how late their own data
- * sources are, but they disconnect from a source whose response is overdue by this long.
+ * The most delay that an agent can leave unreported. An agent may be unable to tell how late its own data sources are,
+ * but it disconnects from a source whose response is overdue by this long.
  */
 export const UNREPORTED_MS = 10_000;
 /** Two hosts' clocks are assumed to differ in speed by less than this. */

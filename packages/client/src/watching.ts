@@ -6,7 +6,6 @@ import type { Ask } from "./agents.ts";
 import type { ClientSettings } from "./calls.ts";
 import { isCurrent, YOUNGER_BY_MS } from "./gaps.ts";
 import { AgeLineBuffer, estimatedAgeMs, isAgeLine, type ListAge } from "./list-age.ts";
-import { PatinaError } from "./patina-error.ts";
 import type { Placement } from "./placement.ts";
 import { appUnknown, pathOf, selectionOf, type Wanted, type WatchOptions } from "./resolving.ts";
 import { Scout } from "./scout.ts";
@@ -88,15 +87,10 @@ class Watch implements Stream<Placement> {
     for (const event of events) {
       const isKeepAlive = Object.keys(event).length === 0;
       if (isKeepAlive || isAgeLine(event)) continue;
-      if (hasOldEventFormat(event)) throw agentTooOld(url);
       this.#latest = placementAfter(this.#latest, event);
       this.#resumeToken = "token" in event ? event.token : undefined;
       if (this.#latest !== undefined && !isLocationUnknown(event)) placements.push(this.#latest);
       lastEvent = event;
-    }
-    if (hasOldPlacementFormat(placements.at(-1))) {
-      this.#latest = undefined;
-      throw agentTooOld(url);
     }
     if (lastEvent !== undefined && this.#latest !== undefined) this.#acceptOrFailOver(this.#latest, lastEvent, url);
     return placements;
@@ -197,23 +191,4 @@ function ageOfFreshestRegionMs({ regions }: Placement, elapsedMs: number): numbe
  */
 function isLocationUnknown(event: WatchEvent): boolean {
   return "snapshot" in event && event.snapshot.missing !== undefined;
-}
-
-/** Whether the event is from an old agent that reports only its own region, by name instead of as an object. */
-function hasOldEventFormat(event: WatchEvent): boolean {
-  return "region" in event && typeof event.region === "string";
-}
-
-/** Whether the placement is from an old agent that does not send the field `complete`. */
-function hasOldPlacementFormat(placement: Placement | undefined): boolean {
-  return placement !== undefined && placement.complete === undefined;
-}
-
-/**
- * Returns the error for an agent of 0.3.0 or older. Such an agent ignores a watch's `tags` and `regions`, so its lists
- * must not be used. Status 503 makes the client try the next agent.
- */
-function agentTooOld(url: string): PatinaError {
-  const message = `${url} runs Patina 0.3.0 or older, whose watches this client cannot use`;
-  return new PatinaError("not-ready", message, { status: 503, hint: "Upgrade that agent." });
 }

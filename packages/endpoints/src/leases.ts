@@ -31,8 +31,7 @@ export interface RegistrarReport {
   readonly failing: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
   /**
-   * When an agent found that a Kubernetes registrar had stopped renewing, in Unix ms. Agents of 0.2.0 ignore this
-   * field, so they also keep listing the pods.
+   * When an agent found that a Kubernetes registrar had stopped renewing, in Unix ms.
    */
   readonly silentSinceMs?: number;
 }

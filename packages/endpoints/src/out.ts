@@ -21,8 +21,7 @@ export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
 };
 
 /**
- * What a region reports about the machines in one response. Omitted if there is nothing to report, and by agents of an
- * earlier release.
+ * What a region reports about the machines in one response. Omitted if there is nothing to report.
  */
 export interface OutOfService {
   /** The whole region is drained. */
@@ -45,8 +44,8 @@ export interface OutOfService {
    */
   readonly unconfirmed?: Readonly<Record<string, string>>;
   /**
-   * The workers that are unconfirmed with the cause `suspected`. They have their own field, because an agent of 0.6.0
-   * would demote them without the guards of that cause.
+   * The workers that are unconfirmed with the cause `suspected`. They have their own field, because that is where
+   * agents of 0.7.0 read them.
    */
   readonly suspected?: readonly string[];
   /**

@@ -10,7 +10,6 @@ import type { OutOfService } from "./out.ts";
 export interface RegionMachines {
   readonly region: string;
   readonly instances: readonly MachineRow[];
-  /** Agents of an earlier release do not send this field. */
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
   readonly out?: OutOfService;

@@ -22,7 +22,7 @@ const RECENT_FAILURE_TICKS = 2 * LEASE_TICKS;
 
 /** Stands for the leases of all of a worker's schedulers, which share one bit. No lease has this name. */
 const SCHEDULERS = "*";
-/** For example, the mask 5 means that `docker` and `consul` have expired. Agents of 0.4.0 ignore the last bit. */
+/** For example, the mask 5 means that `docker` and `consul` have expired. */
 const SOURCES_BY_BIT = [...WORKER_SOURCES, SCHEDULERS];
 /**
  * How long a reported expiry waits before it counts. Expiries with a common cause all arrive within this time, so the

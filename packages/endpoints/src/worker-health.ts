@@ -28,7 +28,7 @@ import { type Roll, ROLL_CALL } from "./router-rolls.ts";
 export type WorkersDown = ReadonlyMap<string, Absence>;
 
 export interface Absence {
-  /** How the worker's agent went away, in the form that earlier releases understand. */
+  /** How the worker's agent went away, as the API's field `hosts` says it. */
   readonly state: "dead" | "left";
   /** Why its machines must not be used at all. Undefined while the agent is merely unreachable. */
   readonly exclusion: Extract<Exclusion, "evicted" | "left" | "renamed"> | undefined;

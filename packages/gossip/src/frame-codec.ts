@@ -99,7 +99,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writer.done();
     case "forgotten": // The versions whose tombstones the sender has purged.
       writeHeads(writer, frame.heads);
-      // `copy` is unused, but agents of 0.4.0 still send it. One byte says whether it follows.
+      // `copy` is unused, but part of protocol 3. One byte says whether it follows.
       return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
     case "horizon": // The latest timestamp of a purged tombstone. `applied` is unused and empty.
       writeHeads(writer.u64(frame.stamp), frame.applied);

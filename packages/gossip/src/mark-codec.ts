@@ -28,7 +28,7 @@ export const LAPSES_MAX = 48;
 // The bits of a `mark` frame's flags byte.
 /** The sender's whole replica may lack changes. */
 const STALE = 1;
-/** The sender leaves publishing to other members. Agents up to 0.6.0 set this only while their replica is stuck. */
+/** The sender leaves publishing to other members. */
 const UNFIT = 2;
 /** The sender has just started, so it may not know all of its expired leases yet. */
 const PARTIAL = 4;

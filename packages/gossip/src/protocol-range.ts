@@ -10,7 +10,7 @@ export interface ProtocolRange {
   readonly newest: number;
 }
 
-/** Releases 0.3.0 and 0.4.0 speak version 3. Older releases do not, so their streams are rejected. */
+/** Every release since 0.3.0 speaks version 3. */
 export const PROTOCOL: ProtocolRange = { oldest: 3, newest: 3 };
 
 /** Do both ends of a stream speak some common version? */

@@ -12,7 +12,7 @@ export type PurgeFrame =
   | {
       readonly kind: "forgotten";
       readonly heads: Heads;
-      /** Unused. It remains part of the encoding, and agents of 0.4.0 still set it. */
+      /** Unused, but part of the encoding in protocol 3. */
       readonly copy: OriginId | undefined;
     }
   /** Precedes a response with rows. `stamp` is the timestamp of the latest tombstone that the sender has purged. */

@@ -115,17 +115,8 @@ export async function preferOwnerConnection(region: RegionConnection, key: Machi
   return connectToWorkerIfUp(region, (await readMoveState(region, key)).worker) ?? region;
 }
 
-export async function readMoveState(region: RegionConnection, key: MachineKey): Promise<MoveState> {
-  return callRegion(region, async (client) => readAt(client, key));
-}
-
-async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<MoveState> {
-  const found = await client.call(API.getMove, { path: { id }, query: { table } });
-  // Every release after 0.1.0 includes the region's clock in its response.
-  if (found.now !== undefined) return found;
-  throw new AppError("bad-request", `${client.url} runs version 0.1.0, which cannot move machines safely`, {
-    hint: "Upgrade that agent, and run the command again.",
-  });
+export async function readMoveState(region: RegionConnection, { id, table }: MachineKey): Promise<MoveState> {
+  return callRegion(region, async (client) => client.call(API.getMove, { path: { id }, query: { table } }));
 }
 
 /** Converts an agent's response to the form from which the next step of a move is planned. */

@@ -48,12 +48,12 @@ interface Ranked {
 /**
  * The fields with which a router tells agents that fewer than half of a region's hosts are left:
  *
- * - Current agents read `minority`. They keep the region's rank, and send elsewhere the traffic that it cannot carry.
- * - Agents of version 0.3.0 ignore `minority`, and would overload the region. `returning` makes them rank it lower.
+ * - Agents read `minority`. They keep the region's rank, and send elsewhere the traffic that it cannot carry.
+ * - The API also promises `returning`, so that a client which reads only `contact` ranks the region lower.
  */
 export const AS_MINORITY = { contact: "returning", minority: true } as const;
 
-/** The region's real `contact`, ignoring the `returning` that `AS_MINORITY` adds for older agents. */
+/** The region's real `contact`, ignoring the `returning` that `AS_MINORITY` adds for clients. */
 export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minority">): Contact | undefined {
   return minority === true && contact === "returning" ? undefined : contact;
 }

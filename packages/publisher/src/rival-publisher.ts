@@ -11,7 +11,7 @@ interface LastHeartbeat {
   /** Undefined if the router has no heartbeat. */
   readonly publisher: string | undefined;
   readonly ageMs: number;
-  /** Another agent whose heartbeats take turns with the publisher's. Routers of earlier releases never report one. */
+  /** Another agent whose heartbeats take turns with the publisher's. */
   readonly alternatesWith: string | undefined;
 }
 

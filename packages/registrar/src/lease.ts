@@ -122,7 +122,7 @@ export class Lease {
     const { error, sinceMs } = this.#unreadable;
     const body = { error: shortLine(error, ERROR_CHARS_MAX), seconds: Math.floor((monotonicMs() - sinceMs) / 1000) };
     const request = { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS };
-    // Agents up to 0.6.0 lack the route, and the log has the error anyway.
+    // A failure does not matter, because the log has the error anyway.
     await this.#client.call(API.reportUnreadableSource, request).catch(() => undefined);
   }
 

@@ -1,5 +1,5 @@
 /**
- * Serves two HTTP streams of JSON lines, for clients, and for routers of 0.6.0 whose link this agent has refused:
+ * Serves two HTTP streams of JSON lines to clients:
  * - A watch (`/v1/apps/:app/watch`) streams one app.
  * - A catalog (`/v1/catalog`) streams all apps of the region.
  *

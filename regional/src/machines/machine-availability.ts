@@ -94,7 +94,7 @@ export class MachineAvailability {
     const workers = [...new Set([...workersByColumn.values()].flat())];
     const exclusions = new Map(definedEntries(workers, (worker) => this.exclusionOf(worker)));
 
-    // Subscribers of earlier releases understand only `hosts`, so a drained worker is also reported there, as `left`.
+    // A client may read only `hosts`, so a drained worker is also reported there, as `left`.
     const stateOf = (worker: string): "dead" | "left" | undefined => {
       const absence = down.get(worker);
       if (absence !== undefined) return absence.state;

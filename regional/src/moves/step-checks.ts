@@ -35,21 +35,21 @@ export function assertSameId(step: Step): void {
 /** Rejects a step if the row has changed since the command read it and planned the step. */
 export function assertRowUnchanged(database: AgentDatabase, step: NotedStep, machine: MachineAt): void {
   // `read` describes the row on which the step was planned. It is null if there was no row, and undefined if the
-  // command is of an earlier release.
+  // caller has left it out, which the API allows.
   const { id, read } = step;
-  if (read === undefined) return assertSafeLegacyStep(database, step, machine);
+  if (read === undefined) return assertSafeWithoutRead(database, step, machine);
   const expectedRow = read === null ? null : { app: read.app, writtenMs: read.written_at };
   if (isAsRead(expectedRow, machine)) return;
   throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
 }
 
 /**
- * Protects a row from the `patina move` of an earlier release. To move `m1` to fra, that command deletes `m1` in every
- * other region, even where it is an unrelated machine with the same id. The deletion is therefore allowed only if fra
- * has a row for `m1`, and either this region has itself begun the move, or both rows belong to the same app. `machine`
- * is this region's row and note.
+ * Without `read`, a step that moves `m1` to fra could delete an unrelated machine with the same id. The deletion is
+ * therefore allowed only if fra has a row for `m1`, and either this region has itself begun the move, or both rows belong
+ * to the same app. `machine` is this region's row and note.
  */
-function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }: NotedStep, machine: MachineAt): void {
+function assertSafeWithoutRead(database: AgentDatabase, step: NotedStep, machine: MachineAt): void {
+  const { kind, table, id, note } = step;
   if (kind !== "depart" || machine.row === undefined) return;
   const { row: destinationRow, number: moveNumber } = note;
   if (destinationRow !== undefined) {
@@ -60,7 +60,7 @@ function assertSafeLegacyStep(database: AgentDatabase, { kind, table, id, note }
     "bad-request",
     `${id} stays in ${machine.region}, since ${note.region} has no row that replaces it`,
     {
-      hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
+      hint: "Use `patina move MACHINE --to WORKER`.",
     },
   );
 }

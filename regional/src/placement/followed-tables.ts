@@ -112,7 +112,7 @@ export function expireApps(db: Database, oldestMs: number): void {
   // The apps that were current in the previous process have been stale since its last contact with a router.
   for (const table of ["apps", "patches"])
     db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
-  // Delete the obsolete patches. Release 0.2.0 replaces and deletes rows in `apps` without deleting their patches.
+  // Delete the obsolete patches. Stored by 0.2.0, which changes `apps` without deleting a row's patches.
   db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
   // Take each app's `stale_since` from its patches, or from its row if it has none.
   const staleSinceSql = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";

@@ -25,11 +25,10 @@ export class RevokedHosts {
   }
 
   /**
-   * Exchanges the full lists once for each new pair of differing digests. `theirs` is the router's digest, which
-   * routers of earlier releases do not send. A failed exchange is retried after the next heartbeat.
+   * Exchanges the full lists once for each new pair of differing digests. `theirs` is the router's digest. A failed
+   * exchange is retried after the next heartbeat.
    */
-  async exchangeIfDifferent(router: string, theirs: string | undefined): Promise<void> {
-    if (theirs === undefined) return;
+  async exchangeIfDifferent(router: string, theirs: string): Promise<void> {
     const { access, config, log } = this.#daemon;
     const region = config.cluster.name;
     const ours = revokedDigest(access.revocations, region);

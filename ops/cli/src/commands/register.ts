@@ -177,7 +177,7 @@ async function registerWorker(flags: WorkerFlags): Promise<void> {
 async function identify(client: PatinaClient, address: string | undefined): Promise<Worker["self"]> {
   // Load the user's credentials. Once the agent has named its region, `rememberClusterOfUrl` selects the one to send.
   useCaller({ regions: {}, global: [] }, process.env, client.url);
-  const { cluster: region = "" } = await client.call(API.getLiveness);
+  const { cluster: region } = await client.call(API.getLiveness);
   rememberClusterOfUrl(client.url, region);
   const { self: worker } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
   if (worker === undefined) throw notRegionalAgentError(client, "Name this worker's own agent.");
@@ -283,7 +283,7 @@ async function identifyRegion(client: PatinaClient, agents: readonly string[]): 
  */
 async function regionAt(client: PatinaClient, attemptsLeft: number): Promise<string> {
   try {
-    return (await client.call(API.getLiveness)).cluster ?? "";
+    return (await client.call(API.getLiveness)).cluster;
   } catch (thrown) {
     if (attemptsLeft <= 1 || asAppError(thrown).code !== "agent-unreachable") throw thrown;
     return regionAt(client, attemptsLeft - 1);

@@ -121,7 +121,7 @@ export async function nodeAt(api: string, cluster: string): Promise<string | und
  */
 async function confirmCluster(api: string, expected: string, options: { signal?: AbortSignal } = {}): Promise<void> {
   upgradeToHttps(api, expected);
-  const { cluster = expected } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness, options);
+  const { cluster } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness, options);
   if (cluster !== expected) throw new AppError("agent-unreachable", `${api} now belongs to ${cluster}`);
   rememberClusterOfUrl(api, expected);
 }

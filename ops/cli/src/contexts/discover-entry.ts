@@ -23,7 +23,7 @@ export async function clusterAtGivenUrl(
 ): Promise<Cluster> {
   const cluster = await clusterBehindTunnel(api, async () => {
     // Over HTTPS, the next connection fails before it carries a credential if the certificate contradicts this name.
-    const { cluster: name = "" } = await new PatinaClient(api, { timeoutMs }).call(API.getLiveness);
+    const { cluster: name } = await new PatinaClient(api, { timeoutMs }).call(API.getLiveness);
     rememberClusterOfUrl(api, name);
     await bindTokenForDiscovery({ name, apis: [api] }, selected, timeoutMs);
     return clusterAt(api, timeoutMs);

@@ -69,13 +69,13 @@ export async function discoverFleet(url: string, selected?: string): Promise<Fle
  * for example because the token is limited to lookups or to certain apps.
  */
 async function onlyAgentAt(api: string): Promise<Fleet> {
-  const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness);
+  const { cluster } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness);
   const agents = [{ name: new URL(api).host, api }];
   return cluster === GLOBAL_CLUSTER ? { regions: {}, global: agents } : { regions: { [cluster]: agents }, global: [] };
 }
 
 function rememberedEntryCluster(api: string, remembered: Fleet): EntryCluster | undefined {
-  // A fleet that 0.5.0 has remembered lacks `entry_cluster`.
+  // Stored by 0.5.0: a remembered fleet without `entry_cluster`.
   const name = remembered.entry_cluster ?? clusterOfUrl(api) ?? entryAgentOf(remembered)?.cluster;
   if (name === undefined) return undefined;
   return {

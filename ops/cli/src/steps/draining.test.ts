@@ -10,7 +10,6 @@ const STATES = {
   healthy: { cut_off: false, impaired: false },
   stale: { cut_off: false, impaired: true },
   isolated: { cut_off: true, impaired: true },
-  "of 0.5.0": { cut_off: false },
 };
 type State = keyof typeof STATES;
 
@@ -26,7 +25,6 @@ async function agentThatIs(state: State): Promise<FleetAgent> {
 
 test.each<[State[], State]>([
   [["isolated", "stale", "healthy"], "healthy"],
-  [["stale", "of 0.5.0"], "of 0.5.0"],
   [["isolated", "stale"], "stale"],
   [["isolated"], "isolated"],
 ])("of the workers %j, commands use the one that is %s", async (states, best) => {
@@ -39,8 +37,8 @@ test.each<[State[], State]>([
 
 test.each<[number, State[]]>([
   [1, ["healthy", "stale", "isolated"]],
-  [4, ["healthy", "of 0.5.0", "stale", "isolated"]],
+  [4, ["healthy", "stale", "isolated"]],
 ])("asking %i workers at once until one is fit ranks them as %j", async (atOnce, ranked) => {
-  const agents = await Promise.all((["isolated", "stale", "healthy", "of 0.5.0"] as const).map(agentThatIs));
+  const agents = await Promise.all((["isolated", "stale", "healthy"] as const).map(agentThatIs));
   expect((await rankByFitness(agents, { atOnce })).map(({ agent }) => agent.name)).toEqual(ranked);
 });

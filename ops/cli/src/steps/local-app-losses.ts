@@ -15,9 +15,9 @@ export const LOSING_LOCAL_APPS = "continue even if a region would lack a local a
 /** Listing can be slow, because a region may have a million apps. */
 const LIST_TIMEOUT_MS = 60_000;
 
-/** Reads the record of the agent's cluster. An agent of 0.6.0 lacks the route, and treats no app as local. */
+/** Reads the record of the agent's cluster. */
 export async function localAppsAt(agent: PatinaClient): Promise<LocalApps> {
-  return new LocalApps((await agent.callIfRouteExists(API.getLocalApps))?.patterns);
+  return new LocalApps((await agent.call(API.getLocalApps)).patterns);
 }
 
 /** A failed preview must not prevent a drain. Without the record, each lookup still says whether its app is local. */

@@ -20,7 +20,7 @@ export async function registrarTroubles(agent: PatinaClient, sources: readonly s
   const unreported = (): string[] => sources.filter((name) => reads?.some(({ source }) => source === name) === false);
   await waitUntil(async () => {
     const waitedSeconds = (monotonicMs() - startMs) / 1000;
-    // An agent of 0.6.0 lacks the route, and the agent may be configured with another socket.
+    // The agent may be configured with another socket.
     const answer = await agent.call(API.listRegistrarSources).catch(() => undefined);
     // An older report may come from a previous registrar, with other flags. Ages are rounded to either side.
     reads = answer?.sources.filter((it) => sources.includes(it.source) && it.age_seconds + 1 <= waitedSeconds);

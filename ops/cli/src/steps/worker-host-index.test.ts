@@ -25,7 +25,6 @@ test.each([
   // The successor may return, and a removal of the whole name would delete its rows too.
   ["is silent too", pool("silent"), "pool --former"],
   ["has gone", pool("gone"), "pool"],
-  ["runs, as an agent of 0.3.0 says", { ...POOL, agent: "running" as const }, "pool --former"],
 ])("the removal of a host whose successor %s", (_, worker, words) => {
   expect(new WorkerHostIndex(NAMED, [worker]).removalCommand(OLD, "iad")).toBe(
     `patina workers remove ${words} --region iad`,

@@ -91,10 +91,8 @@ export class WorkerHostIndex {
   /** Describes another running host that has this node's worker name. Returns undefined if there is none. */
   successorOf(node: string): string | undefined {
     const { worker = "" } = this.#nodes.find((it) => it.node === node) ?? {};
-    const { agent, hosts } = this.#workers.get(worker) ?? {};
+    const { hosts = [] } = this.#workers.get(worker) ?? {};
     const others = this.#nodes.filter((it) => it.worker === worker && it.node !== node);
-    // An agent of 0.3.0 does not report which of the hosts is running.
-    if (hosts === undefined) return others.length > 0 && agent === "running" ? "another host" : undefined;
     const present = others.find((it) =>
       hosts.some((host) => host.node === it.node && RUNNING_STATES.includes(host.state)),
     );
@@ -110,8 +108,7 @@ export class WorkerHostIndex {
     if (worker === undefined) return undefined;
     const { hosts = [] } = this.#workers.get(worker) ?? {};
     const hasOtherHost = hosts.some((it) => it.node !== node && !GONE_STATES.includes(it.state));
-    // An agent of 0.3.0 reports no `hosts`, so only `successorOf` can then detect the other host.
-    const former = hasOtherHost || this.successorOf(node) !== undefined ? " --former" : "";
+    const former = hasOtherHost ? " --former" : "";
     return worker && `patina workers remove ${shellWord(worker)}${former} --region ${region}`;
   }
 }

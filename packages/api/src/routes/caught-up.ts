@@ -1,6 +1,6 @@
 /**
  * Middleware for the time after a start, when an agent has not yet caught up with its cluster and may lack rows. The
- * agent still serves requests, as earlier releases do, but adds the response header `patina-caught-up: false`. A client
+ * agent still serves requests, but adds the response header `patina-caught-up: false`. A client
  * that can use other agents sends `patina-caught-up: required`, and its request is then rejected, so that it fails
  * over.
  */

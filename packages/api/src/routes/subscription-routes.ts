@@ -30,7 +30,7 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("content-type", NDJSON);
   c.header("corro-query-id", id);
   c.header("corro-query-hash", hash);
-  // Agents of earlier releases ignore `?marks=true`, so this header tells the client that marks will really be sent.
+  // Without this header, the client of 0.7.0 ignores the marks, and may show half of a transaction.
   if (c.req.query("marks") === "true") c.header("patina-marks", "true");
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());

@@ -3,9 +3,6 @@
  * agent must keep track of that checkpoint until the writes arrive. After a restart it would not find the checkpoint
  * again, because it scans only the newest ones, so it saves the ids in a file in its data directory. Of each series of
  * such checkpoints, only the last one (the "tip") is saved.
- *
- * The ids cannot go under `lost/` in the object store instead, because agents of 0.3.0 report every record there as
- * data loss, although these writes may still arrive.
  */
 import { readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";

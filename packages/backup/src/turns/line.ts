@@ -52,7 +52,7 @@ const STANDINGS = {
   blocked: "out-of-line",
   /** It has heard of the restore, but cannot read it in its own store. */
   unconfirmed: "out-of-line",
-  /** It has yet to read the restore. An agent of 0.6.0 also says this instead of `unconfirmed`. */
+  /** It has yet to read the restore. */
   unaware: "missing",
   /** Its port is closed, or it is still starting. Either way, it serves no old lists. */
   exited: "missing",

@@ -2,9 +2,6 @@
  * When a test restore finds a damaged chunk (a piece of a checkpoint's data), it writes a small marker object under
  * `damaged/`. Quick checks normally compare only sizes, but they read a marked chunk in full, so they see the damage
  * too.
- *
- * Agents of 0.2.0 and earlier also need the markers. They reuse any existing chunk that has the right size, so without
- * a marker, one damaged chunk would become part of every full checkpoint that they take.
  */
 import { canonicalBytes } from "../manifest/canonical-json.ts";
 import type { Finding } from "../manifest/damage.ts";

@@ -10,8 +10,7 @@
  * - An upload that began before the list was written finishes within 12 h or not at all. The sweep therefore sees the
  *   new checkpoint, and keeps its chunks (the objects that hold its data).
  * - An upload that began later never reuses a marked chunk, because a chunk's name includes the day of its upload, and
- *   marked chunks are at least a day old. Agents of 0.2.0 and earlier read the trash lists instead, and reuse no listed
- *   chunk.
+ *   marked chunks are at least a day old.
  * - A sweep stops after 12 h, so none is still running when the list is deleted.
  */
 const HOUR_MS = 3_600_000;

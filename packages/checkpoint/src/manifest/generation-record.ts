@@ -25,16 +25,16 @@ const generationSchema = z.object({
   manifestId: z.string().nullable(),
   /** A timestamp in decimal. All writes in this generation have greater timestamps. */
   floor: z.string().regex(/^\d{1,20}$/),
-  /** Whether each agent carries over its leases and their rows. Releases up to 0.5.0 ignore this field. */
+  /** Whether each agent carries over its leases and their rows. */
   keepLeased: z.boolean().optional(),
   /**
    * By node id, the oldest generation from which an agent carries over its leases, where that is not `parent`. Such an
-   * agent had yet to apply the previous restore. Releases up to 0.6.0 ignore this field.
+   * agent had yet to apply the previous restore.
    */
   keepLeasedFrom: z.record(z.string(), z.number()).optional(),
   atMs: timeSchema,
   by: z.string(),
-  /** The node ids of the agents that were running. Commands of 0.5.0 and earlier omit this field and the next. */
+  /** The node ids of the agents that were running. Stored by 0.5.0 and earlier without this field and the next. */
   running: z.array(z.string()).optional(),
   /** Whether those agents restart one after another. */
   inTurns: z.boolean().optional(),
@@ -59,7 +59,7 @@ export async function readGeneration(
   const expected = `the record of generation ${generation} of ${cluster}`;
   const text = await textOfRecord(objects, cluster, key);
   if (text === undefined) throw unreadableRecordError(missing(key, expected));
-  // A record without a checksum is accepted, because release 0.2.0 wrote none.
+  // Stored by 0.2.0: a record without a checksum.
   const parsed = generationSchema.safeParse(checksumStatusOf(text) === "wrong" ? undefined : tryParseJsonText(text));
   if (!parsed.success)
     throw unreadableRecordError(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));

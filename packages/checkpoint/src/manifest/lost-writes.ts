@@ -19,7 +19,7 @@ import { tryParseJsonText, readRecordText } from "./record-text.ts";
 /** Only this many of the newest notes are read. */
 const READ_MAX = 10;
 
-/** Notes from 0.3.0 have neither `cause` nor `by` (the node that took the checkpoint), and are always about damage. */
+/** Stored by 0.3.0: notes that have neither `cause` nor `by` (the node that took the checkpoint), and are always about damage. */
 const noteSchema = z.object({
   id: z.string(),
   holdings: holdingsSchema,

@@ -86,7 +86,7 @@ const manifestSchema = z.object({
    * reader.
    */
   scrubbed: z.literal(true).optional(),
-  /** Set if a user asked for this base, so that pruning keeps it longer. Releases up to 0.5.0 ignore the field. */
+  /** Set if a user asked for this base, so that pruning keeps it longer. */
   manual: z.literal(true).optional(),
   /** The size, hash and chunks of the image or the delta. */
   content: contentSchema,

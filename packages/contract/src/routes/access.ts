@@ -4,7 +4,7 @@
  * worker that issues certificates, and later renews the certificate there.
  *
  * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
- * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
+ * `isRepeatable` says whether a retry is safe.
  */
 import { APP_PATTERN, isNodeId } from "@patina/base";
 import { isNetwork } from "@patina/endpoints";
@@ -13,7 +13,7 @@ import { oneOf } from "../parameters.ts";
 import { LEVELS, RIGHTS } from "../rights.ts";
 import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
-import { NEWER, row, strings, time } from "../shapes/values.ts";
+import { row, strings, time } from "../shapes/values.ts";
 
 const CREDENTIAL_ID = /^(token:[0-9a-f]{16}|certificate:[0-9a-f]{1,40}|host:[^/\s]{1,63}\/[0-9a-f]{32})$/;
 const YEAR_SECONDS = 366 * 86_400;
@@ -101,7 +101,7 @@ const token = named("Token", () =>
 const revoked = named("Revoked", () =>
   z.object({
     revoked: z.string(),
-    tokens: z.array(token()).optional().describe(`The tokens that were revoked with the credential. ${NEWER}`),
+    tokens: z.array(token()).optional().describe("The tokens that were revoked with the credential."),
   }),
 );
 
@@ -123,7 +123,7 @@ export const accessRoutes = declare({
     summary: "Lists the tokens that this cluster accepts, without their secrets.",
     right: "operate",
     answer: named("Tokens", () =>
-      z.object({ tokens: z.array(token()), join_tokens: z.array(token()).optional().describe(NEWER) }),
+      z.object({ tokens: z.array(token()), join_tokens: z.array(token()).optional() }),
     ),
   },
   createToken: {

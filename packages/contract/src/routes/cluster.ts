@@ -3,14 +3,14 @@
  * its replica of the cluster's database.
  *
  * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
- * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
+ * `isRepeatable` says whether a retry is safe.
  */
 import { z } from "zod";
 import { AFTER, text, whole } from "../parameters.ts";
 import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { reportedFinding } from "../shapes/health.ts";
-import { cluster, counts, NEWER, retried, row, stamp, strings } from "../shapes/values.ts";
+import { cluster, counts, retried, row, stamp, strings } from "../shapes/values.ts";
 
 export const QUARANTINE_PAGE = { usual: 100, max: 1000 } as const;
 
@@ -45,7 +45,7 @@ export const clusterRoutes = declare({
     summary: "Succeeds as long as the agent's process is running.",
     right: "public",
     answer: named("Liveness", () =>
-      z.object({ status: z.literal("ok"), cluster: z.string().optional().describe(NEWER) }),
+      z.object({ status: z.literal("ok"), cluster: z.string() }),
     ),
   },
   getReadiness: {
@@ -65,8 +65,8 @@ export const clusterRoutes = declare({
         findings: z
           .array(reportedFinding())
           .optional()
-          .describe(`The warnings with their names and remedies. ${NEWER}`),
-        version: z.string().optional().describe(`The release that this agent runs. ${NEWER}`),
+          .describe("The warnings with their names and remedies."),
+        version: z.string().optional().describe("The release that this agent runs."),
         restore: z
           .enum(["downloading", "waiting", "settling"])
           .optional()
@@ -100,12 +100,12 @@ export const clusterRoutes = declare({
         unheard: z
           .array(z.object({ nodeId: z.string(), worker: z.string().nullable() }))
           .optional()
-          .describe(`Members that gossip does not know, and that the cluster still waits for. ${NEWER}`),
-        evicted: strings().optional().describe(NEWER),
+          .describe("Members that gossip does not know, and that the cluster still waits for."),
+        evicted: strings().optional(),
         names: z
           .record(z.string(), z.string())
           .optional()
-          .describe(`At a router: the names of the routers that have one, by node id. ${NEWER}`),
+          .describe("At a router: the names of the routers that have one, by node id."),
       }),
     ),
   },
@@ -124,8 +124,8 @@ export const clusterRoutes = declare({
           .describe("True if this worker's region is the whole fleet, without routers."),
         checkpoints: z.string().nullable(),
         checkpoint_keys: strings()
-          .optional()
           .describe("The ids of the keys in this agent's key file for the checkpoint store."),
+        // Release 0.7.0 refuses to move a cluster's store if an agent omits this field.
         can_move_alone: z
           .boolean()
           .optional()

@@ -8,7 +8,7 @@ import { flag, oneOf, text, whole } from "../parameters.ts";
 import { declare, NDJSON } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { liveLine, queryLine, statement, transaction } from "../shapes/statements.ts";
-import { NEWER, row, strings, written } from "../shapes/values.ts";
+import { row, strings, written } from "../shapes/values.ts";
 
 const STATEMENT_HINT =
   'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.';
@@ -101,9 +101,9 @@ const schemaChange = named("SchemaChange", () =>
     plan: z.object({
       adds: strings(),
       removes: strings(),
-      discards: strings().optional().describe(`The removed indexes and views, which need no confirmation. ${NEWER}`),
+      discards: strings().optional().describe("The removed indexes and views, which need no confirmation."),
       conflicts: strings().optional().describe("Changes that no schema may make."),
-      apps: strings().optional().describe(`The tables that name apps. ${NEWER}`),
+      apps: strings().optional().describe("The tables that name apps."),
       warnings: strings().optional(),
     }),
     version: z.int(),
@@ -233,9 +233,8 @@ export const dataRoutes = declare({
         history: z.array(z.object({ version: z.int(), sql: z.string(), author: z.string(), dropped: strings() })),
         files: z
           .object({ paths: strings(), sql: z.string().optional(), error: z.string().optional() })
-          .optional()
           .describe(
-            "This agent's schema files as they are now, or why they cannot be read. Without `paths`, `sql` is the built-in schema. Agents of 0.4.0 leave this out.",
+            "This agent's schema files as they are now, or why they cannot be read. Without `paths`, `sql` is the built-in schema.",
           ),
       }),
     ),

@@ -22,7 +22,7 @@ import {
   machineDescription,
   severity,
 } from "../shapes/health.ts";
-import { NEWER, strings } from "../shapes/values.ts";
+import { strings } from "../shapes/values.ts";
 
 /** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
 export const UNHEALTHY_APPS_MAX = 20_000;
@@ -85,8 +85,8 @@ export const healthRoutes = declare({
       const cause = z.string().optional().describe("Why the app has no healthy machine in this region.");
       const machines = machineCounts()
         .optional()
-        .describe(`Present if the region reports failing or unreachable machines. ${NEWER}`);
-      const example = exampleMachine().optional().describe(`One of the machines that count as failing. ${NEWER}`);
+        .describe("Present if the region reports failing or unreachable machines.");
+      const example = exampleMachine().optional().describe("One of the machines that count as failing.");
       const local = z.literal(true).optional().describe("The region's clients get only its own machines of the app.");
       const regions = z.array(z.object({ region: z.string(), class: z.string(), cause, machines, example, local }));
       return z.object({
@@ -100,7 +100,7 @@ export const healthRoutes = declare({
           .enum(HEALTH_GROUPS)
           .optional()
           .describe(
-            "The `group` for the next page. Missing on the last page, with `order=name` or `health=emptied`, and from agents of an earlier release.",
+            "The `group` for the next page. Missing on the last page, and with `order=name` or `health=emptied`.",
           ),
       });
     }),
@@ -118,10 +118,10 @@ export const healthRoutes = declare({
         impaired: z
           .array(impairedApp())
           .optional()
-          .describe(`Up to ${IMPAIRED_APPS_MAX} apps that have failing or unreachable machines. ${NEWER}`),
+          .describe(`Up to ${IMPAIRED_APPS_MAX} apps that have failing or unreachable machines.`),
         localApps: localApps()
           .optional()
-          .describe(`The region's local apps, which no other region can serve. ${NEWER}`),
+          .describe("The region's local apps, which no other region can serve."),
       }),
     ),
   },

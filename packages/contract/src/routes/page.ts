@@ -11,7 +11,7 @@ import { declare } from "../route.ts";
 import { named } from "../schema.ts";
 import { event } from "../shapes/event.ts";
 import { hurtApps, localApps, severity, someNames, waitingMs } from "../shapes/health.ts";
-import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.ts";
+import { counts, indexGrade, location, strings } from "../shapes/values.ts";
 
 /** The state of a worker, which the dashboard shows as one tile. */
 const tileState = named("TileState", () =>
@@ -22,9 +22,9 @@ const tileState = named("TileState", () =>
     ),
 );
 
-/** The fields of a cluster's health report. `NEWER` is the text "Missing from agents of an earlier release." */
+/** The fields of a cluster's health report. */
 const reportFields = () => {
-  const isProblem = z.boolean().optional().describe(`True if the notice makes \`patina status\` fail. ${NEWER}`);
+  const isProblem = z.boolean().optional().describe("True if the notice makes `patina status` fail.");
   const kind = { name: z.string(), severity: severity() };
   const agents = z.int().optional().describe("The number of agents that report this notice.");
   const unwell = z.object({
@@ -47,7 +47,7 @@ const reportFields = () => {
   return {
     by: z.string(),
     workers: z.partialRecord(tileState(), z.int()),
-    unwell: z.array(unwell).optional().describe(`The first agents that are dead, stopped or behind. ${NEWER}`),
+    unwell: z.array(unwell).optional().describe("The first agents that are dead, stopped or behind."),
     notices: z
       .array(z.object({ worker: z.string(), text: z.string(), isProblem, ...kind, agents }))
       .describe("The first reasons and warnings of the members' `/readyz`."),
@@ -59,8 +59,8 @@ const reportFields = () => {
       ),
     routerHosts: strings()
       .optional()
-      .describe(`The hosts of this cluster on which a router runs. Absent if they are not all known. ${NEWER}`),
-    localApps: localApps().optional().describe(`Absent while the reporting agent is not ready. ${NEWER}`),
+      .describe("The hosts of this cluster on which a router runs. Absent if they are not all known."),
+    localApps: localApps().optional().describe("Absent while the reporting agent is not ready."),
     // Release 0.7.0 takes a report without this field for that of an agent which ignores local apps.
     beforeLocalApps: someNames().optional().describe("Always empty."),
     tiles: z
@@ -75,7 +75,7 @@ const reportFields = () => {
       .array(event())
       .optional()
       .describe(
-        `The latest events. They are included when the workers are requested, and in the routers' report. ${NEWER}`,
+        "The latest events. They are included when the workers are requested, and in the routers' report.",
       ),
   };
 };
@@ -113,8 +113,8 @@ const fleetOverview = named("FleetOverview", () =>
     endpointRules: z
       .object({ addressColumn: z.string(), only: z.record(z.string(), z.string()) })
       .optional()
-      .describe(`This agent's settings \`endpoints.address_column\` and \`endpoints.only\`. ${NEWER}`),
-    hurt: hurtApps().optional().describe(NEWER),
+      .describe("This agent's settings `endpoints.address_column` and `endpoints.only`."),
+    hurt: hurtApps().optional(),
   }),
 );
 

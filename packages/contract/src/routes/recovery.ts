@@ -238,6 +238,7 @@ export const recoveryRoutes = declare({
         pending: z
           .object({ generation: z.int(), by: z.string(), reason: z.string(), at: z.string().nullable() })
           .nullable(),
+        // Release 0.7.0 warns of an outage if an agent omits this field.
         takes_turns: z.boolean().optional().describe("Whether this agent keeps serving until its turn to restart."),
       }),
     ),

@@ -13,7 +13,7 @@ import { AFTER, flag, text, whole } from "../parameters.ts";
 import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { explanation, indexRow, quarantinedRow, regionExplanation, regionHealth } from "../shapes/explanation.ts";
-import { location, NEWER, retried, strings } from "../shapes/values.ts";
+import { location, retried, strings } from "../shapes/values.ts";
 
 /** The most rows that a publisher may send in one request. */
 export const PUBLISHED_ROWS_MAX = 1000;
@@ -105,12 +105,11 @@ export const tierRoutes = declare({
         doubts: z.int(),
         // How many times this agent has read an app from its database to see whether the app's row must change.
         examined: z.int(),
-        // `NEWER` is the text "Missing from agents of an earlier release."
-        audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
+        audits: z.int().optional().describe("Audits that have compared the whole index."),
         keepsSummary: z
           .boolean()
           .optional()
-          .describe(`Whether this agent is the publisher, or one of the next in line. ${NEWER}`),
+          .describe("Whether this agent is the publisher, or one of the next in line."),
       }),
     ),
   },
@@ -184,7 +183,7 @@ export const tierRoutes = declare({
     answer: named("Heard", () =>
       z.object({
         written: z.int(),
-        revoked: z.string().optional().describe(`A digest of the revoked hosts. ${NEWER}`),
+        revoked: z.string().describe("A digest of the revoked hosts."),
         has_local_apps: z.literal(true).optional().describe("Set if the routers have declared any app local."),
       }),
     ),

@@ -4,7 +4,7 @@
  * written by a _registrar_ (`patina register`) or by the user's own scheduler.
  *
  * In a declaration, `right` is the permission that the caller needs, `answer` is the schema of the response, and
- * `isRepeatable` says whether a retry is safe. The text `NEWER` marks a field that earlier releases do not send.
+ * `isRepeatable` says whether a retry is safe.
  */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { z } from "zod";
@@ -13,7 +13,7 @@ import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { MOVED_TABLE, moveState, moveStep } from "../shapes/move.ts";
 import { exclusion } from "../shapes/placement.ts";
-import { NEWER, strings } from "../shapes/values.ts";
+import { strings } from "../shapes/values.ts";
 
 export const DRAIN_WAIT_MS_MAX = 20_000;
 /** The lowest limit for automatic removal. A shorter one would remove a worker whose agent is merely restarting. */
@@ -39,12 +39,12 @@ const drainProgressFields = () => ({
   borrowed_drain: z
     .literal(true)
     .optional()
-    .describe(`Only for GET: this agent takes its endpoint lists from another agent, which has the drain. ${NEWER}`),
+    .describe("Only for GET: this agent takes its endpoint lists from another agent, which has the drain."),
   unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),
   unconfirmed: z
     .literal(true)
     .optional()
-    .describe(`No router could be asked, so other regions may still list machines. ${NEWER}`),
+    .describe("No router could be asked, so other regions may still list machines."),
   silent: z
     .object({ apis: strings(), path: z.string() })
     .optional()
@@ -102,7 +102,7 @@ const regionState = named("Region", () =>
     impaired: z
       .boolean()
       .optional()
-      .describe(`Only for GET: true if this agent is cut off, has a stale replica, or cannot write. ${NEWER}`),
+      .describe("Only for GET: true if this agent is cut off, has a stale replica, or cannot write."),
     ...drainProgressFields(),
   }),
 );
@@ -127,7 +127,7 @@ const leased = named("Leased", () =>
       .int()
       .optional()
       .describe(
-        "After a renewal, the generation that the agent serves. If it changes, a restore may have reverted the lease's rows. Agents up to 0.5.0 omit it.",
+        "After a renewal, the generation that the agent serves. If it changes, a restore may have reverted the lease's rows.",
       ),
   }),
 );
@@ -143,7 +143,7 @@ export const workerRoutes = declare({
       const agent = z.object({ worker: z.string(), node: z.string(), api: z.string().nullable(), state });
       return z.object({
         ...z.object(regionFields()).partial({ drained: true, auto_remove_seconds: true }).shape,
-        self: z.string().optional().describe(`This agent's worker. ${NEWER}`),
+        self: z.string().optional().describe("This agent's worker."),
         workers: z.array(agent).describe("One entry for each agent."),
         details: z
           .array(z.object({ ...workerFields(), machines: z.int() }))

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { named } from "../schema.ts";
 import { machineDescription } from "./health.ts";
 import { result } from "./placement.ts";
-import { indexGrade, missingRegion, NEWER, placementClass, stamp, strings } from "./values.ts";
+import { indexGrade, missingRegion, placementClass, stamp, strings } from "./values.ts";
 
 /** A router's explanation, which includes each region's explanation. */
 export const explanation = named("Explanation", () => {
@@ -41,7 +41,7 @@ export const explanation = named("Explanation", () => {
   return z.object({ app: z.string(), verdict, router, regions: z.array(region) });
 });
 
-/** One regional agent's explanation. `NEWER` is the standard note for a field that earlier releases do not send. */
+/** One regional agent's explanation. */
 export const regionExplanation = named("RegionExplanation", () =>
   z.object({
     region: z.string(),
@@ -51,28 +51,28 @@ export const regionExplanation = named("RegionExplanation", () =>
     machines: z.int(),
     local: z.literal(true).optional().describe("Set if this region treats the app as local."),
     // How many of the machines get no traffic.
-    not_passing: z.int().optional().describe(NEWER),
+    not_passing: z.int().optional(),
     not_passing_machines: z.array(excludedMachine()).optional(),
     descriptions: z
       .array(z.object({ id: z.string(), ...machineDescription() }))
       .optional()
-      .describe(`The status of each machine in \`not_passing_machines\`, and of up to 100 other containers. ${NEWER}`),
+      .describe("The status of each machine in `not_passing_machines`, and of up to 100 other containers."),
     zero_weights: strings()
       .optional()
-      .describe(`Up to 100 machines whose stored weight is 0 or less, and therefore counts as 1. ${NEWER}`),
+      .describe("Up to 100 machines whose stored weight is 0 or less, and therefore counts as 1."),
     unreachable_workers: strings()
       .optional()
-      .describe(`The app's workers that this agent cannot reach, but does not count as down. ${NEWER}`),
+      .describe("The app's workers that this agent cannot reach, but does not count as down."),
     leases: z
       .array(z.object({ prefix: z.string(), holder: z.enum(["registrar", "scheduler", "kubernetes"]) }))
       .optional()
-      .describe(`Who reports on the machines whose ids begin with each prefix. ${NEWER}`),
+      .describe("Who reports on the machines whose ids begin with each prefix."),
     app_column: z.string().optional().describe("The column that names the app, if it is the same in all tables."),
     started_state: z
       .string()
       .nullable()
       .optional()
-      .describe(`The state that receives traffic; null if any does. ${NEWER}`),
+      .describe("The state that receives traffic; null if any does."),
     // The timestamp of the latest change to the app's rows.
     high_water: stamp(),
     // The class that the region has published to the index.

@@ -7,7 +7,7 @@ import { STATUSES } from "@patina/endpoints";
 import { SEVERITIES } from "@patina/health";
 import { z } from "zod";
 import { lazy, named } from "../schema.ts";
-import { NEWER, strings } from "./values.ts";
+import { strings } from "./values.ts";
 
 export const severity = named("Severity", () => z.enum(SEVERITIES).describe("A problem makes `patina status` fail."));
 
@@ -16,7 +16,7 @@ export const reportedFinding = named("Finding", () =>
     name: z.string(),
     severity: severity(),
     text: z.string(),
-    impact: z.string().optional().describe(`Whether traffic is affected. ${NEWER}`),
+    impact: z.string().optional().describe("Whether traffic is affected."),
     remedy: z.string(),
     runbook: z.string(),
   }),
@@ -26,7 +26,7 @@ export const waitingMs = lazy(() =>
   z
     .number()
     .optional()
-    .describe(`How long changes have been waiting for a checkpoint, or 0 if all are backed up. ${NEWER}`),
+    .describe("How long changes have been waiting for a checkpoint, or 0 if all are backed up."),
 );
 
 export const someNames = named("SomeNames", () =>
@@ -55,7 +55,7 @@ export const machineDescription = () => ({
   status: z
     .string()
     .optional()
-    .describe(`One of ${STATUSES.join(", ")}. ${NEWER}`),
+    .describe(`One of ${STATUSES.join(", ")}.`),
   cause: z.string().optional().describe("Why the machine is not healthy, in words."),
   container: containerLabel().optional(),
 });
@@ -77,7 +77,7 @@ const someApps = named("SomeApps", () =>
     examples: z
       .array(z.object({ app: z.string(), region: z.string(), ...exampleMachine().shape }))
       .optional()
-      .describe(`A failing or starting machine of each of the first few apps that have one. ${NEWER}`),
+      .describe("A failing or starting machine of each of the first few apps that have one."),
     local: someNames().optional().describe("The apps that are local in a region where they are unhealthy, if any."),
   }),
 );
@@ -119,7 +119,7 @@ export const impairedApp = named("ImpairedApp", () =>
     machines: machineCounts(),
     workers: strings().describe("The first few workers on which the app is failing."),
     workerCount: z.int().describe("The number of workers on which the app is failing."),
-    example: exampleMachine().optional().describe(NEWER),
+    example: exampleMachine().optional(),
   }),
 );
 
@@ -139,10 +139,10 @@ export const hurtApps = named("HurtApps", () =>
     degraded: someApps().describe("Apps that have no healthy machine in some region, but are served by another."),
     emptied: emptiedApps()
       .optional()
-      .describe(`Apps that have lost their last endpoint in the past 15 minutes. ${NEWER}`),
+      .describe("Apps that have lost their last endpoint in the past 15 minutes."),
     mostlyFailing: mostlyFailingApps()
       .optional()
-      .describe(`Apps that a region still serves, although half or more of their machines there are failing. ${NEWER}`),
+      .describe("Apps that a region still serves, although half or more of their machines there are failing."),
     uncounted: strings().describe("Regions whose unhealthy apps are not all known, so both counts may be too low."),
   }),
 );

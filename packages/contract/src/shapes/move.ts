@@ -12,7 +12,7 @@
 import { z } from "zod";
 import { lazy, named } from "../schema.ts";
 import { moveNote, moveNoteFields } from "./placement.ts";
-import { NEWER, row } from "./values.ts";
+import { row } from "./values.ts";
 
 export const MOVED_TABLE = "machines";
 
@@ -25,10 +25,9 @@ export const moveStep = lazy(() => {
     note: z.strictObject(moveNoteFields()),
     // The note's version as the command read it, or null without a note. The step fails if the note has changed since.
     seen: z.string().nullable(),
-    // The app to record in the note. Earlier releases omit this field.
+    // The app to record in the note.
     app: z.string().optional(),
-    // The row as the command read it, or null without a row. The step fails if the row has changed since. Earlier
-    // releases omit this field.
+    // The row as the command read it, or null without a row. The step fails if the row has changed since.
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };
   return z.discriminatedUnion("kind", [
@@ -59,7 +58,7 @@ export const moveState = named("MoveState", () =>
     note_app: z.string().optional(),
     // When the note was written.
     noted_at: z.number().optional(),
-    now: z.number().optional().describe(`The region's clock. ${NEWER}`),
+    now: z.number().describe("The region's clock."),
     // The names of the table's columns that hold a row's worker and its app.
     worker_column: z.string().optional(),
     app_column: z.string().optional(),

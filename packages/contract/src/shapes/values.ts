@@ -5,9 +5,6 @@
 import { z } from "zod";
 import { lazy, named } from "../schema.ts";
 
-/** The description of a field that older agents do not send, so that clients cannot rely on it during an upgrade. */
-export const NEWER = "Missing from agents of an earlier release.";
-
 export const strings = lazy(() => z.array(z.string()));
 
 export const counts = lazy(() => z.record(z.string(), z.int()));

@@ -159,7 +159,7 @@ export class Tokens implements TokensPort {
       transferRow(token, { revokedId: id, callerIds, signed: keepRequests.get(token.id)?.signed }, rules),
     );
     // Use one transaction, because an agent that saw the revocation without the transfers would reject the kept tokens.
-    // Also delete the revoked tokens' rows, because agents of earlier releases ignore revocation records.
+    // Also delete the revoked tokens' rows, because a restore drops the tokens that a replica has deleted.
     await commitRevocation([
       ...transferRows,
       ...revocations.rowsToRevoke([id], caller.name ?? "anonymous"),

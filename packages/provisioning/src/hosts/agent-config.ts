@@ -53,7 +53,7 @@ export function agentConfig(
     if (plan.dns !== undefined) config["dns"] = dnsSection(host, plan.dns);
   }
 
-  // Other workers do not get this section, because workers of 0.4.0 reject it.
+  // Other workers cannot serve the dashboard.
   const dashboard = isRouter || isStandalone ? { ui: { enabled: true } } : {};
   const features = { ...dashboard, history: { enabled: true } };
   Object.assign(config, featureSections(isRouter ? "global" : "regional", features));

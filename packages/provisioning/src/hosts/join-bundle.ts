@@ -39,7 +39,7 @@ const bundleSchema = z.strictObject({
   files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
   /** The files to delete, which are the CA certificates of retired regions and the keys of former stores. */
   removed: z.array(filePath),
-  // `patina join` of version 0.4.0 rejects a bundle with any of the following fields, so unused fields are omitted.
+  // The following fields are omitted if they are unused.
   shares_host: z.literal(true).optional(),
   register: z.string().optional(),
   variables: variablesSchema.optional(),

@@ -1,17 +1,14 @@
-/**
- * Saves the lives of containers, so that a failure outlasts the registrar's restart. Each entry has the fields that a
- * registrar of 0.6.0 reads, which therefore keeps its crashes after a downgrade, and the whole life beside them.
- */
+/** Saves the lives of containers, so that a failure outlasts the registrar's restart. */
 import { messageOf } from "@patina/base";
 import { StateFile, type StateLocation } from "../state-file.ts";
 import { type Container, msOf } from "./container.ts";
 import { withOwnSettings } from "./labels.ts";
-import { endingOfLife, type Life, newLife } from "./lives.ts";
+import { type Life, newLife } from "./lives.ts";
 
 interface Entry extends Pick<Life, "served" | "steadyRestarts" | "network"> {
-  /** The `StartedAt` of a run whose end is no failure. */
+  /** Stored by 0.6.0: the `StartedAt` of a run whose end is no failure. */
   readonly excusedRun?: string | undefined;
-  /** When the container stopped without a failure, unless it has served again since. */
+  /** Stored by 0.6.0: when the container stopped without a failure, unless it has served again since. */
   readonly idleSince?: string | undefined;
   /** These two fields are missing if 0.6.0 wrote the entry. */
   readonly life?: Omit<Life, "served" | "steadyRestarts" | "network">;
@@ -61,12 +58,7 @@ export class SavedLives {
 
 function entryOf(whole: Life, boot: string | undefined): Entry {
   const { served, steadyRestarts, network, ...life } = whole;
-  const kind = endingOfLife(whole, false)?.kind ?? "crash";
-  const isExcused = kind !== "crash" || life.run.isReplaced === true || life.run.wasStopping === true;
-  const excusedRun = isExcused ? life.container.State.StartedAt : undefined;
-  const idleSince = life.freeSinceMs ? new Date(life.freeSinceMs).toISOString() : undefined;
-  const container = trimmed(life.container);
-  return { served, steadyRestarts, network, excusedRun, idleSince, boot, life: { ...life, container } };
+  return { served, steadyRestarts, network, boot, life: { ...life, container: trimmed(life.container) } };
 }
 
 /** An inspection has many more fields than its type, and some of them change with every health check. */

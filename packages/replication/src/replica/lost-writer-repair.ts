@@ -34,7 +34,7 @@ import { appliedHoldings, missingDependencies } from "./held.ts";
 import type { SenderState } from "./incoming-snapshot.ts";
 import type { Merged } from "./merge.ts";
 
-/** Release 0.1.0 records a loss as a dependency on this version, which no peer can ever supply. */
+/** Stored by 0.1.0, which records a loss as a dependency on this version, which no peer can ever supply. */
 const LEGACY_LOSS_MARKER = VERSION_MAX;
 
 interface Repair {

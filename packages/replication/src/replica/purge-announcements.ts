@@ -14,7 +14,7 @@ import type { DatabasePort } from "../ports.ts";
 
 /**
  * `heads` has each origin's latest version with a purged tombstone. The other fields, which `onFrame` describes, are
- * optional, because earlier releases do not send them.
+ * optional, because they arrive in other frames, and `settled` only with a snapshot.
  */
 export type PurgeAnnouncement = Pick<PurgeRecord, "heads"> & Partial<PurgeRecord>;
 

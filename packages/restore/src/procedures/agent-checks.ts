@@ -21,11 +21,10 @@ const CAUSES_NAMED_MAX = 5;
 /**
  * - `able` and `unable` are the agent's own verdicts.
  * - `unknown`: the request failed.
- * - `unasked`: the agent's release lacks the check, or the operator may not request it.
- * - `older`: the agent's release cannot take turns either.
+ * - `unasked`: the operator may not request the check.
  */
 export type AgentCheck = { readonly agent: RunningAgent } & (
-  | { readonly verdict: "able" | "unasked" | "older" }
+  | { readonly verdict: "able" | "unasked" }
   | { readonly verdict: "unable" | "unknown"; readonly faults: readonly AgentFault[] }
 );
 
@@ -48,15 +47,14 @@ async function checkAgent(agent: RunningAgent, body: Body<typeof API.checkRestor
   });
   try {
     const answer = await client
-      .callIfRouteExists(API.checkRestore, { body, timeoutMs: STORE_CHECK_WITHIN_MS + ANSWER_WITHIN_MS })
+      .call(API.checkRestore, { body, timeoutMs: STORE_CHECK_WITHIN_MS + ANSWER_WITHIN_MS })
       .catch((thrown: unknown) => {
         // A dry run works without the permission that this check needs.
         if (!isDenied(asAppError(thrown))) throw thrown;
       });
-    if (answer?.obstacles.length === 0) return { agent, verdict: "able" };
-    if (answer !== undefined) return { agent, verdict: "unable", faults: answer.obstacles.map(faultOf) };
-    const pending = await client.callIfRouteExists(API.getPendingRestore);
-    return { agent, verdict: pending?.takes_turns === true ? "unasked" : "older" };
+    if (answer === undefined) return { agent, verdict: "unasked" };
+    if (answer.obstacles.length === 0) return { agent, verdict: "able" };
+    return { agent, verdict: "unable", faults: answer.obstacles.map(faultOf) };
   } catch (thrown) {
     return { agent, verdict: "unknown", faults: [faultOf(asAppError(thrown))] };
   }

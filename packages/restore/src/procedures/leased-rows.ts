@@ -2,8 +2,7 @@
  * Counts the leased rows that a restore would change, and copies them into the initial database for `--keep-leased`.
  *
  * Each agent carries over its own leases when it switches. Without this copy, however, the first agent to switch would
- * list the other workers' dead machines until those workers had switched too. The copy also serves agents of 0.5.0,
- * which carry nothing over.
+ * list the other workers' dead machines until those workers had switched too.
  */
 import { PatinaClient } from "@patina/api/client";
 import { revocationTimesByNode } from "@patina/backup";

@@ -125,11 +125,12 @@ export const planSchema = z.object({
     .optional(),
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
-  /** How the running agents, given by node id, restart. `older` names those whose release cannot take turns. */
+  /** How the running agents, given by node id, restart. */
   switching: z
     .object({
       nodes: z.array(z.string()),
       inTurns: z.boolean(),
+      /** Stored by 0.7.0 and earlier. Names the agents whose release cannot take turns. */
       older: z.string().optional(),
       /** Why some agents cannot restore now. */
       unable: z.array(agentFaultSchema).optional(),

@@ -20,12 +20,6 @@ import { type RunningAgent, namesOf } from "./running-agents.ts";
 
 type Verdict = Omit<SchemaNote, "agents">;
 
-/** Every supported release reports its schema files. */
-const UNSUPPORTED_AGENT: Verdict = {
-  severity: "problem",
-  text: "agents of 0.4.0 or earlier will NOT START if their schema files lack part of the restored schema or conflict with it. Upgrade them first",
-};
-
 interface Restored {
   /** The path of the checkpoint's database file. */
   readonly database: string;
@@ -84,7 +78,7 @@ export async function compareSchemas(
 function effectOn(answer: Answer<typeof API.getSchema>, restored: Restored): Effect {
   const verdict = verdictOf(answer, restored);
   // A mere note means that the agent's files replace the restored schema, so their tables and columns do not disappear.
-  const adoptedSql = verdict?.severity === "note" ? answer.files?.sql : undefined;
+  const adoptedSql = verdict?.severity === "note" ? answer.files.sql : undefined;
   const next = adoptedSql === undefined ? restored.schema : parseSchema(adoptedSql);
   return { verdict, change: compareFiles(parseSchema(answer.sql), next) };
 }
@@ -107,7 +101,6 @@ function groupByVerdict(running: readonly RunningAgent[], verdicts: readonly (Ve
 function verdictOf({ files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
   const { schema, isApplied, database: databasePath } = restored;
 
-  if (files === undefined) return isApplied ? undefined : UNSUPPORTED_AGENT;
   // An agent with no configured paths uses the built-in files. It is normal for an applied schema to differ from those.
   if (files.paths.length === 0 && isApplied) return undefined;
   if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);

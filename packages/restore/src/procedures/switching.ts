@@ -14,7 +14,6 @@ export async function planSwitching(
 ): Promise<Pick<RestorePlan, "switching">> {
   if (checks.length === 0) return {};
   const running = checks.map(({ agent }) => agent);
-  const older = checks.flatMap(({ agent, verdict }) => (verdict === "older" ? [agent] : []));
   const unable = checks.flatMap((check) => (check.verdict === "unable" ? check.faults : []));
   const unchecked = checks.flatMap((check) => (check.verdict === "unknown" ? check.faults : []));
   const nodes = [...(await runningNodes(running))];
@@ -23,7 +22,7 @@ export async function planSwitching(
   );
   const diskFaults = states.map((state) => state?.findings?.find(({ name }) => name === "unwritable-disk")?.text);
   const unwritable = running.filter((_, at) => diskFaults[at] !== undefined);
-  // An agent without the check still reports a disk that it cannot write to.
+  // An agent that was not checked still reports a disk that it cannot write to.
   for (const [at, { agent, verdict }] of checks.entries()) {
     const reason = diskFaults[at];
     if (reason !== undefined && verdict !== "unable")
@@ -34,7 +33,6 @@ export async function planSwitching(
     switching: {
       nodes,
       inTurns: !isAtOnce,
-      ...(older.length > 0 && { older: namesOf(older) }),
       ...(unable.length > 0 && { unable }),
       ...(unchecked.length > 0 && { unchecked }),
       ...(unwritable.length > 0 && { unwritable: namesOf(unwritable) }),

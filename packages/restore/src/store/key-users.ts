@@ -15,10 +15,9 @@ export function describeHostsOnOldKeys(
   isFleetsStore: boolean,
 ): string[] {
   const [current = ""] = ids;
-  if (!isFleetsStore && !running.some(({ keys = [] }) => keys.some((id) => ids.includes(id)))) return [];
+  if (!isFleetsStore && !running.some(({ keys }) => keys.some((id) => ids.includes(id)))) return [];
   return [
     ...running.flatMap(({ name, keys }) => {
-      if (keys === undefined) return `${name}: runs an older release, which does not name its keys`;
       // A host without any keys does not encrypt its checkpoints, so it does not depend on an old key.
       return keys.length === 0 || keys.includes(current) ? [] : `${name}: has only ${keys.join(", ")}`;
     }),

@@ -23,11 +23,11 @@ const STEP_WITHIN_MS = 60_000;
  * being copied.
  */
 export async function requireSwitchableAgents(
-  { fleet, from, isForced, cluster }: MoveStore,
+  { fleet, from, isForced }: MoveStore,
   source: ObjectStore,
 ): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet);
-  const notReady = whyNotReady(survey, isForced, cluster !== undefined);
+  const notReady = whyNotReady(survey, isForced);
   if (notReady !== undefined) throw notReady;
   const running = survey.running.filter(({ store }) => store !== undefined);
   // A different URL may still lead to the same store. To find out, the agent writes an object, and the command looks

@@ -43,29 +43,9 @@ export function whyDestinationUnusable(
 
 /**
  * Rejects the move if an agent might keep using the old store unnoticed. The `silent` hosts did not respond. Those that
- * are known to be down are no obstacle, because they find the move record when they start. If one cluster moves
- * alone, that is true only of upgraded agents, and a host that is down cannot show its release.
+ * are known to be down are no obstacle, because they find the move record when they start.
  */
-export function whyNotReady({ running, silent }: Survey, isForced: boolean, isAlone: boolean): AppError | undefined {
-  // The releases that cannot switch stores are also those that do not report their checkpoint encryption keys.
-  const outdatedAgents = running
-    .filter(({ keys, canMoveAlone }) => keys === undefined || (isAlone && !canMoveAlone))
-    .map(({ name }) => name);
-  if (outdatedAgents.length > 0) {
-    return new AppError(
-      "not-ready",
-      `agents of an earlier release cannot switch stores: ${outdatedAgents.join(", ")}`,
-      {
-        hint: "Upgrade them first. The fleet still uses its former store.",
-      },
-    );
-  }
-  if (isAlone && silent.length > 0 && !isForced) {
-    const names = silent.map(({ name }) => name).join(", ");
-    return new AppError("not-ready", `these hosts do not answer, so they may not be upgraded: ${names}`, {
-      hint: "Start or remove them first. With --force, you must upgrade them and install their new join bundles before they start again, or they may keep using the former store.",
-    });
-  }
+export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
   // An unreachable host may be running if its peers consider it alive, or if no agent of its cluster responded at all.
   const possiblyRunning = silent.filter(
     ({ cluster, isAlive }) => isAlive || running.every((it) => it.cluster !== cluster),

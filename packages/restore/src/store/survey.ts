@@ -22,10 +22,8 @@ export interface RunningHost extends FleetAgent {
   readonly node: string;
   /** The URL of the agent's object store, if it has one. */
   readonly store: string | undefined;
-  /** The ids of the keys in the agent's key file. Agents of 0.2.0 or earlier do not report them. */
-  readonly keys: readonly string[] | undefined;
-  /** False for agents of 0.5.0 or earlier, which do not see the marker of a cluster that moves alone. */
-  readonly canMoveAlone: boolean;
+  /** The ids of the keys in the agent's key file. */
+  readonly keys: readonly string[];
 }
 
 export interface UnreachableHost extends FleetAgent {
@@ -91,14 +89,7 @@ async function ask(
       else if ((state === "suspect" || downButNotEvicted.includes(nodeId)) && !aliveByUrl.has(meta.api))
         aliveByUrl.set(meta.api, false);
     }
-    return {
-      ...agent,
-      cluster,
-      node: self.nodeId,
-      store: storeUrl ?? undefined,
-      keys,
-      canMoveAlone: setup.can_move_alone === true,
-    };
+    return { ...agent, cluster, node: self.nodeId, store: storeUrl ?? undefined, keys };
   } catch (thrown) {
     if (!isUnreachable(thrown)) throw thrown;
     return { ...agent, cluster, reason: messageOf(thrown) };

@@ -50,7 +50,6 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
     generation: ROUTER_GENERATION,
     lag_ms: routerBehindAgentMs,
     late: lateAppLags,
-    relays: true, // Workers of 0.5.0 disconnect from a router that omits this field.
     excluded: link.excluded, // A stale worker learns from this list that it has been drained or removed.
     ...(!link.isCurrent && { unreached: 1 }),
     ...(agentBehindRegionMs > 0 && { stale_ms: agentBehindRegionMs }),
@@ -58,5 +57,5 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
 }
 
 function statusWithoutData(): ReturnType<FeedSource["status"]> {
-  return { generation: ROUTER_GENERATION, lag_ms: 0, relays: true, unreached: 1 };
+  return { generation: ROUTER_GENERATION, lag_ms: 0, unreached: 1 };
 }

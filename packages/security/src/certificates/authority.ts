@@ -136,7 +136,7 @@ function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }:
   const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerUri(cluster)] : [])];
   const shared = sharedNameOf(cluster);
   // Every member's certificate also has one host name that the whole cluster shares. It must come last, because hosts
-  // contact a signer under the first name in its certificate, and agents of 0.2.0 reject requests for the shared name.
+  // contact a signer under the first name in its certificate.
   return { uris, hosts: [...hosts.filter((host) => host !== shared), shared], label: node.slice(0, 8), isServer: true };
 }
 

@@ -46,7 +46,7 @@ export function isIdentity(authorization: string): boolean {
   }
 }
 
-/** The target that a signed header names. Clients, and agents of 0.4.0, do not include a port. */
+/** The target that a signed header names. Clients do not include a port. */
 export interface Addressee {
   readonly host: string;
   readonly port: number | undefined;

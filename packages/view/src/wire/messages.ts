@@ -124,13 +124,13 @@ interface WorkerStatus {
   readonly stale_ms?: number;
   /** Some agent of the region lags. If that agent publishes the region's apps, the routers' index may be outdated. */
   readonly uneven?: true;
-  /** The worker cannot store changes, so its replica is about to become stale. Agents up to 0.6.0 never send this. */
+  /** The worker cannot store changes, so its replica is about to become stale. */
   readonly unwritable?: true;
   /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
   readonly settling?: true;
   /** These workers are restarting for a restore, so subscribers should keep their leased rows from the old lists. */
   readonly awaited?: readonly string[];
-  /** The worker has confirmed with its peers that the fleet has no routers. Workers of 0.6.0 never send this. */
+  /** The worker has confirmed with its peers that the fleet has no routers. */
   readonly whole_fleet?: true;
 }
 
@@ -138,8 +138,6 @@ interface WorkerStatus {
 interface RouterStatus {
   /** Regions whose lag exceeds `lag_ms`, and by how much, so that one slow region does not make all look old. */
   readonly slow?: readonly (readonly [region: string, byMs: number])[];
-  /** The router is relaying one region, as `{"only":"iad"}` requests. The rest of the status is about that region. */
-  readonly relays?: true;
   /** The known regions, which are sent whenever they change. */
   readonly regions?: readonly KnownPlace[];
 }

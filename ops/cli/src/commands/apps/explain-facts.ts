@@ -41,7 +41,7 @@ export interface ExplainQuestion {
 
 type Description = NonNullable<Answer<typeof API.explainInRegion>["descriptions"]>[number];
 
-/** Undefined for a healthy machine without a container, and in a region that runs 0.6.0. */
+/** Undefined for a healthy machine without a container. */
 export function descriptionOf(
   { regions }: ExplainFacts,
   { region, id }: Pick<Endpoint, "region" | "id">,

@@ -15,14 +15,7 @@ import { confirmOrReportDryRun, type DestructiveFlags, withDestructiveOptions } 
 import { withAuditLogging } from "../../operations/operation.ts";
 import { clusterOf, type CommonOptions, loadFleet, loadFleetForReading, withCluster } from "../../options/options.ts";
 import { note, print, printText, renderTable } from "../../output.ts";
-import {
-  agentThatCanRemove,
-  type Applied,
-  bestConnected,
-  fetchSchemaVersions,
-  overlookedRemoval,
-  waitForSchemaVersion,
-} from "./rollout.ts";
+import { type Applied, bestConnected, fetchSchemaVersions, waitForSchemaVersion } from "./rollout.ts";
 import { addSchemaTypes, printTypes } from "./typescript.ts";
 
 export function addSchema(program: Command): void {
@@ -91,7 +84,7 @@ const APPLY_TIMEOUT_MS = 180_000;
 async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   if (options.dryRun === true) return plan(files, options);
   const { name, agents } = targetOf(await loadFleet(options), options);
-  const answer = await send(await bestConnected(agents, name), { name, agents }, {}, files, options);
+  const answer = await send(await bestConnected(agents, name), {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   // Through a tunnel, the other agents cannot be polled.
@@ -110,7 +103,7 @@ async function apply(files: readonly string[], options: SchemaFlags): Promise<vo
 
 async function plan(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await loadFleet(options), options);
-  const answer = await send(await findAgent(agents, name), { name, agents }, { plan: true }, files, options);
+  const answer = await send(await findAgent(agents, name), { plan: true }, files, options);
   print(options.output, answer, () => planText(answer));
 }
 
@@ -121,7 +114,6 @@ function targetOf(fleet: Fleet, flags: SchemaFlags): { name: string; agents: rea
 
 async function send(
   client: PatinaClient,
-  cluster: ReturnType<typeof targetOf>,
   query: { readonly plan?: true },
   files: readonly string[],
   options: SchemaFlags,
@@ -132,12 +124,8 @@ async function send(
     schemaLimits.textBytesMax,
   );
   const body = { sql, ignore: ignored(options) };
-  const sendTo = async (agent: PatinaClient): Promise<Applied> =>
-    agent.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });
   try {
-    let answer = await sendTo(client);
-    const removal = await overlookedRemoval(client, answer, sql);
-    if (removal !== undefined) answer = await sendTo(await agentThatCanRemove(removal, sql, cluster));
+    const answer = await client.call(API.applySchema, { query, body, timeoutMs: APPLY_TIMEOUT_MS });
     for (const warning of answer.plan.warnings ?? []) note(`${pc.yellow("warning")}: ${warning}`);
     warnWithoutApps(answer, options);
     return answer;

@@ -112,7 +112,7 @@ function backupText({
   return waitingMs === null ? `last checkpoint ${ago(ageMs)}` : backlogText(waitingMs);
 }
 
-const WHOLE_FLEET_UNCHECKED = { region: "this fleet", reason: "the router that answered runs an older release" };
+const WHOLE_FLEET_UNCHECKED = { region: "this fleet", reason: "the router that answered could not count the apps" };
 
 /**
  * Builds the footnote that names the regions which could not be checked for emptied apps.
@@ -124,7 +124,7 @@ function uncheckedRegionsText(
   routerReport: UnhealthyApps | undefined,
   findings: readonly Finding[],
 ): string {
-  // A router of an older release checks no region, and omits `emptied` from its report.
+  // A router whose count has failed checks no region, and omits `emptied` from its report.
   const fromRouter = routerReport === undefined ? [] : (routerReport.emptied?.unchecked ?? [WHOLE_FLEET_UNCHECKED]);
   const fromRegions = statuses.flatMap(({ facts }) => facts.emptied?.unchecked ?? []);
   // An unreachable region is left out here, because it is already reported as a finding.

@@ -121,7 +121,7 @@ async function connectToLocalAgent({ agent }: Flags): Promise<PatinaClient> {
   const client = new PatinaClient(agent ?? localAgent());
   // Load the user's credentials. The fleet is empty because the agent's cluster is not known yet.
   useCaller({ regions: {}, global: [] }, process.env, client.url);
-  const { cluster = "" } = await client.call(API.getLiveness);
+  const { cluster } = await client.call(API.getLiveness);
   rememberClusterOfUrl(client.url, cluster); // The cluster determines which credential is sent.
   return client;
 }

@@ -94,9 +94,8 @@ async function list(options: ListFlags): Promise<void> {
   );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
   const regions = answers.found.map(({ region, answer }) => {
-    const { drained = false, auto_remove_seconds = null, details } = answer;
-    if (details === undefined) note(`left out ${region}: its agent runs an earlier release`);
-    const workers = (details ?? []).filter((worker) => options.all === true || !isGoneWithoutMachines(worker));
+    const { drained = false, auto_remove_seconds = null, details = [] } = answer;
+    const workers = details.filter((worker) => options.all === true || !isGoneWithoutMachines(worker));
     return { region, drained, auto_remove_seconds, workers };
   });
   const rows = regions.flatMap(({ region, workers }) =>

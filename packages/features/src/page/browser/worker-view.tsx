@@ -95,7 +95,6 @@ function durationOf(host: WorkerReport["hosts"][number] | undefined): string {
   return host === undefined || host.forMs === null ? "unknown" : duration(host.forMs);
 }
 
-/** An agent of 0.6.0 sends no `status`. */
 function badgeOf({ standing, status }: WorkerReport["machines"][number]): { tone: Tone; word: string } {
   const usual = { passing: "healthy", idle: "stopped", "failed-check": "failing" }[standing];
   if (usual === undefined) return { tone: "bad", word: causeText(standing) };

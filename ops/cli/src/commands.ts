@@ -11,16 +11,11 @@ type LoadCommand = () => Promise<AddCommand>;
 interface Entry {
   /** What follows the name in `patina --help`. A test compares it with the command's definition. */
   readonly usage?: string;
-  /** A hidden command has none here. */
-  readonly description?: string;
+  readonly description: string;
   readonly load: LoadCommand;
 }
 
 const sql: LoadCommand = async () => (await import("./commands/sql/sql.ts")).addSql;
-const handoff: LoadCommand = async () => (await import("./commands/handoff.ts")).addHandoff;
-const region: LoadCommand = async () => (await import("./commands/region/region.ts")).addRegion;
-const apps: LoadCommand = async () => (await import("./commands/apps/apps.ts")).addApps;
-const config: LoadCommand = async () => (await import("./commands/config.ts")).addConfig;
 
 /** The program answers these itself, whatever follows them. */
 const PROGRAM_FLAGS = ["--version", "-V", "--help", "-h"];
@@ -48,10 +43,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     },
     apps: {
       description: "list and resolve apps, and find out why an app gets no traffic",
-      load: apps,
+      load: async () => (await import("./commands/apps/apps.ts")).addApps,
     },
-    explain: { load: apps },
-    history: { load: apps },
     timeline: {
       usage: "[options]",
       description: "show recent operations, outages and app changes in one list",
@@ -110,9 +103,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     handoff: {
       usage: "[options] [table] [key...]",
       description: "transfer a row to another worker, or claim it from a worker that is gone",
-      load: handoff,
+      load: async () => (await import("./commands/handoff.ts")).addHandoff,
     },
-    claim: { load: handoff },
   },
   "Install on your hosts:": {
     fleet: {
@@ -126,9 +118,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     },
     config: {
       description: "check an agent's configuration",
-      load: config,
+      load: async () => (await import("./commands/config.ts")).addConfig,
     },
-    check: { load: config },
     agent: {
       usage: "[options]",
       description: "run a worker's or a router's agent in the foreground",
@@ -151,9 +142,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     },
     region: {
       description: "undo a bad write; add, drain, restore, roll back, split or retire a region",
-      load: region,
+      load: async () => (await import("./commands/region/region.ts")).addRegion,
     },
-    global: { load: region },
   },
   "Control access:": {
     token: {
@@ -223,15 +213,15 @@ export async function addCommands(program: Command, word: string | undefined): P
   if (PROGRAM_FLAGS.includes(word ?? "")) addPlaceholders(program);
   else await loadCommands(program, word);
   for (const { name, description } of COMMANDS)
-    if (description !== undefined) program.commands.find((it) => it.name() === name)?.description(description);
+    program.commands.find((it) => it.name() === name)?.description(description);
   program.commandsGroup(LAST_GROUP).helpCommand("help [command]", "show a command's flags and examples");
 }
 
 /** Adds just enough of each command for its line in the help. */
 function addPlaceholders(program: Command): void {
   program.configureHelp({ subcommandTerm: (command) => `${command.name()} ${command.usage()}`.trim() });
-  for (const { group, name, usage = "", description } of COMMANDS)
-    if (description !== undefined) program.commandsGroup(group).command(name).helpOption(false).usage(usage);
+  for (const { group, name, usage = "" } of COMMANDS)
+    program.commandsGroup(group).command(name).helpOption(false).usage(usage);
 }
 
 async function loadCommands(program: Command, word: string | undefined): Promise<void> {

@@ -53,7 +53,7 @@ describe("a documented command is valid", () => {
     [["members", "--regoin", "iad"], "unknown option '--regoin'"],
     [["checkpoint", "forget"], "too many arguments"],
     [["token", "list"], "name one cluster"],
-    [["claim", "--region", "iad"], "missing required argument"],
+    [["apps", "explain"], "missing required argument"],
     [["region", "restore", "iad", "fra", "--from", "latest"], "too many arguments"],
   ])("a mistake is refused: %s", async (words, message) => {
     await expect(check(words)).rejects.toThrow(message);

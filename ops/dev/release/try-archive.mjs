@@ -29,8 +29,8 @@ export async function tryArchive(archive) {
     await host.run(`apt-get install -y libatomic1\ncp ${hosts.share(archive)} .\n${install}`);
     await host.run(String.raw`mkdir /srv/services && printf 'name = "web"\nport = 8080\n' >/srv/services/web.toml
       mkdir /var/lib/patina-checkpoints
-      patina fleet init iad --standalone --checkpoints file:///var/lib/patina-checkpoints
-      patina fleet add iad iad-1 --address ${host.address}
+      patina fleet init --region iad --standalone --checkpoints file:///var/lib/patina-checkpoints
+      patina fleet add iad-1 --region iad --address ${host.address}
       patina join iad-1.machine --register '--services /srv/services'
       patina exec ${FLEET} "INSERT INTO machines (id, app) VALUES ('kept', 'hello')"
       patina checkpoint create ${FLEET}

@@ -13,8 +13,8 @@ dpkg --install /1.deb
 [[ -d /etc/patina && -z $(dpkg --verify patina) ]]
 [[ $(find /usr/lib/patina/package -name '*.node' ! -name LICENSE.node | wc -l) == 1 ]]
 cd /root
-patina fleet init iad
-patina fleet add iad one --address 127.0.0.1
+patina fleet init --region iad
+patina fleet add one --region iad --address 127.0.0.1
 patina join one.machine --no-start
 # systemd does not run in a chroot, so these two lines do its part.
 chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina

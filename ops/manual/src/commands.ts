@@ -10,10 +10,10 @@ const SHARED_BY = 30;
 
 export async function commandsPage(): Promise<string> {
   const program = await programFor(undefined);
-  const all = listedIn(program).flatMap(treeOf);
+  const all = program.commands.flatMap(treeOf);
   const uses = all.flatMap(optionsOf).map((row) => JSON.stringify(row));
   const shared = new Set(uses.filter((use) => uses.filter((other) => other === use).length >= SHARED_BY));
-  const groups = new Set(listedIn(program).map((command) => command.helpGroup()));
+  const groups = new Set(program.commands.map((command) => command.helpGroup()));
   return page("Commands", "the descriptions and examples in ops/cli/src", [
     "Use this page to look up the arguments and options of any `patina` command. To see the same information in a " +
       "terminal, run `patina COMMAND --help`.",
@@ -46,15 +46,16 @@ function blocksOf(command: Command, shared: ReadonlySet<string>): string[] {
     code(help.commandUsage(command).replace(" [options]", "")),
     rows.length === 0 ? "" : table(["Argument or option", "Meaning"], rows),
     others.length === 0 ? "" : `Shared options: ${others.join(", ")}.`,
-    listedIn(command).length > 0 ? "" : examplesOf(command),
+    command.commands.length > 0 ? "" : examplesOf(command),
   ];
 }
 
 function optionsOf(command: Command): Row[] {
   const help = command.createHelp();
-  return command.options
-    .filter(({ hidden }) => !hidden)
-    .map((it) => [code(it.flags), `${it.mandatory ? "required: " : ""}${help.optionDescription(it)}`]);
+  return command.options.map((it) => [
+    code(it.flags),
+    `${it.mandatory ? "required: " : ""}${help.optionDescription(it)}`,
+  ]);
 }
 
 /** Commander has no way to read the text after a help, except to print it. */
@@ -65,13 +66,7 @@ function examplesOf(command: Command): string {
   return lines.length === 0 ? "" : ["```sh", ...lines, "```"].join("\n");
 }
 
-/** Former spellings still work, but are hidden here as in the help. */
-function listedIn(command: Command): Command[] {
-  const visible = command.createHelp().visibleCommands(command);
-  return command.commands.filter((child) => visible.includes(child));
-}
-
-const treeOf = (command: Command): Command[] => [command, ...listedIn(command).flatMap(treeOf)];
+const treeOf = (command: Command): Command[] => [command, ...command.commands.flatMap(treeOf)];
 
 const topOf = (command: Command): Command => (command.parent?.parent ? topOf(command.parent) : command);
 

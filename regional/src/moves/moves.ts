@@ -64,7 +64,7 @@ function moveResponse({ database }: MoveParts, table: string, id: string): Given
 }
 
 /** Reads the machine's row and its note. Either may be missing in this region. */
-function readMachine(database: AgentDatabase, table: string, id: string): MachineAt {
+function readMachine(database: AgentDatabase, table: string, id: string): MachineAt & { readonly nowMs: number } {
   assertMovable(database, table);
   const values = database.readObject(table, { id })?.values;
   const noteValues = database.readObject(MOVES, { tbl: table, id })?.values;

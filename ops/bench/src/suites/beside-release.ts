@@ -112,7 +112,7 @@ class Run {
     yield count("an export", async () => patina("checkpoint", "export", checkpoints, "--region", "iad", file));
     await this.#send("DELETE", FEW);
     yield count(`an undo of ${FEW} deletions`, async () => {
-      const said = await patina("region", "undo", "iad", "--to", "latest", "--yes");
+      const said = await patina("region", "undo", "--region", "iad", "--to", "latest", "--yes");
       expectThat(said.includes(`\n${FEW} rows written`), said);
     });
     yield count(`${SCANS} queries that scan all rows, each after a write`, async () => {

@@ -67,7 +67,13 @@ class Steps {
     );
     // An agent remembers the schemas that it has compiled, so each round has another text.
     const prepare = (round: number): void => writeFileSync(file, `${sql}\n${tables.join("")}-- ${round}\n`);
-    await this.#read("schema plan", size, region, ["schema", "plan", file, "--region", region], prepare);
+    await this.#read(
+      "schema apply --dry-run",
+      size,
+      region,
+      ["schema", "apply", "--dry-run", file, "--region", region],
+      prepare,
+    );
     await this.#write("schema apply", size, ["schema", "apply", file, "--region", region]);
   }
 

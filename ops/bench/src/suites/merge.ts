@@ -31,7 +31,7 @@ export const mergeSuite: Suite = async ({ isQuick }) => {
     await writeOwned([member], "PUT", rows);
     await fleet.untilEqual("iad", WITHIN_MS);
     await away.stop();
-    await outputOf(fleet.patina("members", "evict", away.name, "--region", "iad"));
+    await outputOf(fleet.patina("workers", "remove", "--keep-rows", away.name, "--region", "iad"));
     await writeOwned([member], "DELETE", rows / 100);
     await fleet.skip({ hours: 3 });
     const enough = (await member.metric("patina_stable_rounds")) + STABLE_ROUNDS;

@@ -108,7 +108,7 @@ async function replaceRegion(fleet: Fleet, checkpoint: string): Promise<number> 
     if (pid !== undefined) peakMib = Math.max(peakMib, peakMibOf(pid));
   }, SAMPLE_EVERY_MS);
   try {
-    await outputOf(fleet.patina("region", "restore", "iad", "--from", checkpoint, "--replace"));
+    await outputOf(fleet.patina("region", "restore", "--region", "iad", "--from", checkpoint, "--replace"));
     return peakMib;
   } finally {
     clearInterval(sampling);

@@ -19,12 +19,9 @@ import { type OutputFormat, print } from "../output.ts";
 export const EXIT_CONFIG = 78;
 
 export function addConfig(program: Command): void {
-  defineCheck(program.command("config").command("check"));
-  defineCheck(program.command("check", { hidden: true }));
-}
-
-function defineCheck(command: Command): void {
-  command
+  program
+    .command("config")
+    .command("check")
     .description(
       "check an agent's configuration, schema, certificates, checkpoint store and peers without starting the agent",
     )

@@ -10,7 +10,7 @@ import { outputOption } from "../options/output-option.ts";
 import { note, type OutputFormat, print, renderTable } from "../output.ts";
 
 export function addContext(program: Command): void {
-  const context = program
+  program
     .command("context")
     .argument("[name]", "the name of the fleet to select")
     .argument("[url]", "the API URL of any agent, to add its fleet under that name")
@@ -24,12 +24,6 @@ export function addContext(program: Command): void {
       else if (url === undefined) use(name);
       else add(name, url);
     });
-  // These hidden subcommands keep the syntax of earlier releases working.
-  const former = (name: string): Command => context.command(name, { hidden: true });
-  former("add").argument("<name>").argument("<url>").action(add);
-  former("use").argument("<name>").action(use);
-  former("remove").argument("<name>").action(remove);
-  former("list").action(() => list(context.opts()));
 }
 
 function add(name: string, url: string): void {

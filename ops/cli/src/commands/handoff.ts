@@ -20,14 +20,12 @@ interface RowFlags extends CommonOptions {
 
 type HandoffFlags = Partial<RowFlags> & CommonOptions & { to?: string; claim?: boolean; list?: boolean };
 
-const KEY_HELP = "the values of the row's primary key, in order, separated by spaces or commas";
-
 type HandoffResult = Answer<typeof API.handOff>;
 
 export function addHandoff(program: Command): void {
   const handoff: Command = withAuditLogging(withCommon(program.command("handoff")))
     .argument("[table]", "the row's table")
-    .argument("[key...]", KEY_HELP)
+    .argument("[key...]", "the values of the row's primary key, in order, separated by spaces or commas")
     .option("--region <region>", "the row's region")
     .option("--to <worker>", "the worker that receives the row")
     .addOption(
@@ -53,17 +51,6 @@ export function addHandoff(program: Command): void {
         hint: "patina handoff TABLE KEY --claim --region REGION",
       });
     });
-  withCommon(handoff.command("list", { hidden: true }))
-    .option("--region <region>", "list only this region (default: all regions)")
-    // Commander stores an option on the parent command if both define it, so the parent's options are included.
-    .action(async (_none: unknown, command: Command) => listConflicts(command.optsWithGlobals()));
-  withAuditLogging(withCommon(program.command("claim", { hidden: true })))
-    .description("take a row over from a worker that is gone")
-    .argument("<table>")
-    .argument("<key...>", KEY_HELP)
-    .requiredOption("--region <region>", "the row's region")
-    .option("--agent <name>", "the agent whose worker becomes the owner (default: the first reachable agent)")
-    .action(claim);
 }
 
 async function handOver(table: string, key: string[], options: HandoffFlags): Promise<void> {

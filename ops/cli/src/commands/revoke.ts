@@ -1,5 +1,5 @@
 /**
- * Implements `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
+ * Implements `patina revoke token|certificate|list`. A revocation permanently invalidates one credential, and by
  * default also the tokens that were created with it.
  */
 import { X509Certificate } from "node:crypto";
@@ -24,10 +24,7 @@ import {
   tokenPlan,
   tokensRevokedWith,
 } from "../steps/issued-tokens.ts";
-import { findHost } from "../steps/resolve-host.ts";
-import { revokeCredential, type Revoked, revokedText, revokeHost } from "../steps/revoking.ts";
-import { WorkerHostIndex } from "../steps/worker-host-index.ts";
-import { revokeToken } from "./token.ts";
+import { revokeAtEach, revokeCredential, type Revoked, revokedText } from "../steps/revoking.ts";
 
 type Flags = ClusterOptions & DestructiveFlags;
 type TokenFlags = Flags & { join?: boolean; keepIssued?: boolean };
@@ -50,9 +47,6 @@ export function addRevoke(program: Command): void {
     .option("--keep-issued", "keep the tokens that were created with this certificate, with you as their issuer")
     .option("--keep <ids>", "like --keep-issued, but keep only these tokens (comma-separated)")
     .action(revokeCertificate);
-  revoking(revoke.command("host", { hidden: true }).description("shut a host out of gossip, publishing and the API"))
-    .argument("<host>", "the host's worker name, address or node id, or a prefix of that id")
-    .action(host);
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
@@ -74,11 +68,16 @@ async function token(given: string, options: TokenFlags): Promise<void> {
   return revokeWithIssuedTokens(fleet, cluster, id, options);
 }
 
-/** Revokes an API token, but keeps the tokens that were created with it. `revokeToken` also prints the plan. */
+/** Revokes an API token, but keeps the tokens that were created with it. */
 async function revokeKeepingIssuedTokens(fleet: Fleet, cluster: string, given: string, options: TokenFlags) {
+  const id = idInToken(given) ?? given;
   // In a real run, the agents reject an unknown id. A dry run sends no revocation, so the id is checked here.
-  if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
-  return revokeToken(given, options);
+  if (options.dryRun === true) await assertKnown(fleet, cluster, id);
+  const agents = agentsOfCluster(fleet, cluster);
+  if (!(await confirmOrReportDryRun(options, await tokenPlan(fleet, cluster, id, options)))) return;
+  const request = { path: { id }, query: { issued: "keep" } };
+  const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, request));
+  print(options.output, answer, () => revokedText(id, answer));
 }
 
 /** Revokes a token of either kind, together with the tokens that were created with it. */
@@ -112,25 +111,6 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
     hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. For the id of a join token, add --join.`,
   });
-}
-
-/** Revokes a host, and then tells the operator which command will remove it from its cluster. */
-async function host(given: string, options: Flags): Promise<void> {
-  const fleet = await loadFleet(options);
-  const cluster = clusterOf(options);
-  const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
-  if (!(await confirmOrReportDryRun(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
-  const otherAgents = fleet.regions[cluster]?.filter((it) => it.api !== api) ?? [];
-  const hostIndex = await WorkerHostIndex.fetchFrom(otherAgents);
-  const answer = await revokeHost(fleet, cluster, node, api);
-  print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
-  const next =
-    cluster === GLOBAL_CLUSTER
-      ? `patina workers remove ${node.slice(0, 8)} --global`
-      : (hostIndex.removalCommand(node, cluster) ?? `patina workers remove ${shellWord(worker)} --region ${cluster}`);
-  note(
-    `Its peers will soon declare it dead. Then run: ${next}. If the host is compromised, see ops/guide/operate/keys.md.`,
-  );
 }
 
 async function list(options: ClusterOptions): Promise<void> {

@@ -44,14 +44,12 @@ const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {
   const tls = program.command("tls");
-  const ca: Command = tls
+  tls
     .command("ca")
     .description("create a cluster's certificate authority and keyring")
     .argument("<dir>", "the directory for the CA; keep it off the agents' hosts")
     .requiredOption("--region <region>", "the region for which the CA issues certificates")
     .addOption(globalOption())
-    .addOption(new Option("--cluster <name>", "the former name of --region").hideHelp())
-    .on("option:cluster", (name: string) => ca.parseOptions(["--region", name]))
     .option("--days <days>", "how long the CA is valid", String(AUTHORITY_DAYS))
     .option("--replace", "replace the existing CA; the new ca.crt trusts both")
     .action(makeAuthority);

@@ -1,5 +1,5 @@
 /**
- * Implements `patina token create|list|extend|revoke`, which manage a cluster's bearer tokens for the HTTP API. This
+ * Implements `patina token create|list|extend`, which manage a cluster's bearer tokens for the HTTP API. This
  * file also implements `patina callers`, which shows the clients that still lack a suitable credential before an
  * operator enforces access control.
  */
@@ -12,13 +12,11 @@ import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.ts";
-import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../operations/destructive.ts";
 import { withAuditLogging } from "../operations/operation.ts";
 import { clusterOf, type ClusterOptions, loadFleet, withCluster } from "../options/options.ts";
 import { note, print, renderTable } from "../output.ts";
 import { askEach } from "../steps/ask-each.ts";
-import { extendToken, tokenPlan } from "../steps/issued-tokens.ts";
-import { revokeAtEach, revokedText } from "../steps/revoking.ts";
+import { extendToken } from "../steps/issued-tokens.ts";
 
 type TokenDocument = Answer<typeof API.createToken>;
 
@@ -50,14 +48,6 @@ export function addToken(program: Command): void {
     .argument("<id>", "the token's id, or the token itself")
     .option("--expires <time>", "how long the token is valid from now, such as 90d or 365d", "90d")
     .action(extend);
-  withDestructiveOptions(withCluster(token.command("revoke", { hidden: true })))
-    .description("revoke a token, and the tokens that were created with it")
-    .argument("<id>", "the token's id, or the token itself")
-    .option(
-      "--keep-issued",
-      "keep the tokens that were created with this token, for example when a client replaces its own token",
-    )
-    .action(revokeToken);
 }
 
 export function addCallers(program: Command): void {
@@ -122,20 +112,6 @@ async function extend(idOrToken: string, options: ClusterOptions & { readonly ex
   const seconds = secondsIn(options.expires);
   const extended = await extendToken(await loadFleet(options), clusterOf(options), id, seconds);
   print(options.output, extended, () => `${id} is valid until ${extended.expires}\n`);
-}
-
-export async function revokeToken(
-  idOrToken: string,
-  options: ClusterOptions & DestructiveFlags & { keepIssued?: boolean },
-): Promise<void> {
-  const id = idInToken(idOrToken) ?? idInJoinToken(idOrToken) ?? idOrToken;
-  const cluster = clusterOf(options);
-  const request = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
-  const fleet = await loadFleet(options);
-  const agents = agentsOfCluster(fleet, cluster);
-  if (!(await confirmOrReportDryRun(options, await tokenPlan(fleet, cluster, id, options)))) return;
-  const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, request));
-  print(options.output, answer, () => revokedText(id, answer));
 }
 
 async function callers(options: ClusterOptions): Promise<void> {

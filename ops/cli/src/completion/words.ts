@@ -3,7 +3,7 @@
  * each position of the command line, and `scripts.ts` embeds it in the completion scripts.
  */
 import type { Command, Option } from "commander";
-import { commandsIn, visibleSubcommandsOf, pathOf } from "../help/command-tree.ts";
+import { commandsIn, pathOf } from "../help/command-tree.ts";
 
 /**
  * The completions for each position. A key is a command's path followed by one more word:
@@ -19,13 +19,13 @@ export function wordsOf(program: Command): Words {
   for (const command of commandsIn(program)) {
     const put = (last: string, offered: readonly string[]): unknown => words.set(`${pathOf(command)} ${last}`, offered);
     const options = optionsOf(command);
-    put("-", [...options.flatMap(({ long, hidden }) => (hidden ? [] : (long ?? []))), "--help"]);
+    put("-", [...options.flatMap(({ long }) => long ?? []), "--help"]);
     // In Commander, `required` means that the flag takes a value.
     for (const { short, long, required, argChoices = [] } of options)
       for (const flag of [short, long]) if (required && flag !== undefined) put(flag, argChoices);
     for (const [place, { argChoices }] of command.registeredArguments.entries())
       if (argChoices !== undefined) put(String(place), argChoices);
-    const children = visibleSubcommandsOf(command).map((child) => child.name());
+    const children = command.commands.map((child) => child.name());
     if (children.length > 0) put("0", children);
   }
   return words;

@@ -4,15 +4,9 @@
  */
 import type { Command } from "commander";
 
-/** Returns the command and all its descendants, including hidden ones. */
+/** Returns the command and all its descendants. */
 export function commandsIn(command: Command): Command[] {
   return [command, ...command.commands.flatMap(commandsIn)];
-}
-
-/** The subcommands that the help lists, without `help` itself. */
-export function visibleSubcommandsOf(command: Command): Command[] {
-  const visible = command.createHelp().visibleCommands(command);
-  return command.commands.filter((child) => visible.includes(child));
 }
 
 /** Returns a command's full name, such as `patina region restore`. */

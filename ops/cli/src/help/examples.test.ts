@@ -3,11 +3,7 @@ import type { Command } from "commander";
 import { expect, test } from "vitest";
 import { programFor } from "../program.ts";
 import { parsed, wordsIn } from "../testing/idle-program.ts";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
-
-function listedBelow(command: Command): Command[] {
-  return [command, ...visibleSubcommandsOf(command).flatMap(listedBelow)];
-}
+import { commandsIn, pathOf } from "./command-tree.ts";
 
 function helpOf(command: Command): string {
   let text = "";
@@ -17,7 +13,7 @@ function helpOf(command: Command): string {
 
 const program = await programFor(undefined);
 
-test.each(listedBelow(program).map((command) => [pathOf(command), command] as const))(
+test.each(commandsIn(program).map((command) => [pathOf(command), command] as const))(
   "the help of %s has valid examples",
   async (path, command) => {
     const lines = /\nExamples:\n((?: {2}.+\n)+)/.exec(helpOf(command))?.[1]?.trimEnd().split("\n") ?? [];
@@ -34,9 +30,9 @@ test.each(listedBelow(program).map((command) => [pathOf(command), command] as co
   },
 );
 
-test("the help lists the commands in groups, and no former spelling", () => {
+test("the help lists the commands in groups", () => {
   const help = helpOf(program);
   expect(help).toMatch(/\nTry Patina:\n {2}tour[^]*\nSee what runs where:\n {2}status[^]*\nGet help:\n/);
   expect(help).toMatch(/patina apps explain [^]*patina region undo /);
-  expect(help).not.toMatch(/\nCommands:|\n {2}(check|explain|history) /);
+  expect(help).not.toMatch(/\nCommands:/);
 });

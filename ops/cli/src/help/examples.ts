@@ -4,7 +4,7 @@
  * `FIRST_STEPS` instead.
  */
 import type { Command } from "commander";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
+import { pathOf } from "./command-tree.ts";
 
 const FIRST_STEPS = `patina dev
 patina status
@@ -154,8 +154,7 @@ function examplesOf(command: Command): string[] {
   if (command.parent === null) return FIRST_STEPS.split("\n");
   const belongsToSubcommand = (line: string): boolean => command.commands.some((child) => invokes(line, child));
   const ownExamples = EXAMPLES.split("\n").filter((line) => invokes(line, command) && !belongsToSubcommand(line));
-  const visibleSubcommands = visibleSubcommandsOf(command);
-  const firstOfEachSubcommand = visibleSubcommands.flatMap((child) => examplesOf(child).slice(0, 1));
+  const firstOfEachSubcommand = command.commands.flatMap((child) => examplesOf(child).slice(0, 1));
   return [...ownExamples, ...firstOfEachSubcommand];
 }
 
@@ -164,10 +163,7 @@ function invokes(line: string, command: Command): boolean {
   return new RegExp(`${pathOf(command)}( |$)`).test(line);
 }
 
-/**
- * Returns the examples section of a command's help. It is empty for the hidden old names of commands, which have no
- * examples.
- */
+/** Returns the examples section of a command's help. */
 export function examplesText(command: Command): string {
   const lines = examplesOf(command).map((line) => `\n  ${line}`);
   return lines.length === 0 ? "" : `\nExamples:${lines.join("")}`;

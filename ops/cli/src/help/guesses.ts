@@ -4,7 +4,7 @@
  * suggested.
  */
 import type { Command } from "commander";
-import { visibleSubcommandsOf, pathOf } from "./command-tree.ts";
+import { commandsIn, pathOf } from "./command-tree.ts";
 
 /** For each real command, the words that users of other programs are likely to try. */
 const GUESSES: Readonly<Record<string, string>> = {
@@ -72,7 +72,7 @@ function withApp(guess: string, typed = ""): string {
  * there are none is `word` tried as a prefix.
  */
 function suggestionsFor(command: Command, word: string): string[] {
-  const descendants = listedDescendants(command);
+  const descendants = command.commands.flatMap(commandsIn);
   const fromGuesses = Object.entries(GUESSES)
     .filter(([, guesses]) => guesses.split(" ").includes(word))
     .map(([real]) => `patina ${real}`)
@@ -81,10 +81,6 @@ function suggestionsFor(command: Command, word: string): string[] {
   const found = [...new Set([...fromGuesses, ...fromNames])];
   if (found.length > 0 || word.length < PREFIX_CHARS_MIN) return found;
   return descendants.filter((it) => it.name().startsWith(word)).map(pathOf);
-}
-
-function listedDescendants(parent: Command): Command[] {
-  return visibleSubcommandsOf(parent).flatMap((child) => [child, ...listedDescendants(child)]);
 }
 
 function spellings(name: string): string[] {

@@ -1,8 +1,4 @@
-/**
- * Defines `--region NAME` and `--global`, with which a user selects a cluster. Some commands took the region as a
- * positional argument in earlier releases. To keep existing scripts working, these helpers treat an extra argument as
- * the value of `--region`.
- */
+/** Defines `--region NAME` and `--global`, with which a user selects a cluster. */
 import { AppError } from "@patina/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 
@@ -19,8 +15,6 @@ interface RegionUse {
   /** Adds `--global`. */
   readonly orGlobal?: boolean;
   readonly isOptional?: boolean;
-  /** The position at which the region is still accepted as an argument. The default is 0. */
-  readonly formerPlace?: number;
 }
 
 /** Defines `--global` as a shorthand for `--region global`, so that an action only has to read `region`. */
@@ -28,39 +22,25 @@ export function globalOption(): Option {
   return new Option("--global", "select the global tier instead of a region").implies({ region: GLOBAL });
 }
 
-/**
- * Adds `--region`, and takes one extra argument as its value: `region split iad ewr` is read as
- * `region split ewr --region iad`. The command's own arguments must be required, or the extra one could not be counted.
- * They must also have no parser, because the action receives them as typed.
- */
+/** Adds `--region`. Unless it is optional, the action runs only if the user has selected a cluster. */
 export function withRegion(command: Command, use: RegionUse = {}): Command {
-  const { help = "the region to work on", orGlobal = false, isOptional = false, formerPlace = 0 } = use;
+  const { help = "the region to work on", orGlobal = false, isOptional = false } = use;
   command.option("--region <region>", help);
   if (orGlobal) command.addOption(globalOption());
-  return command.allowExcessArguments().hook("preAction", () => {
-    const words = [...command.args];
-    const extra = words.length - command.registeredArguments.length;
-    if (extra > 1) command.error(`error: too many arguments for '${command.name()}'`);
-    if (extra === 1) command.parseOptions(["--region", ...words.splice(formerPlace, 1)]);
-    // Commander passes `processedArgs` to the action, which must not receive the region as an argument.
-    command.processedArgs = words;
+  return command.hook("preAction", () => {
     if (!isOptional && command.opts<RegionFlags>().region === undefined) throw missingRegionError(orGlobal);
   });
 }
 
 /**
- * Like `withRegion`, for a command that takes several regions and no other arguments. The regions are optional if any
- * of the options in `unless` is given.
+ * Like `withRegion`, for a command that takes several regions. The regions are optional if any of the options in
+ * `unless` is given.
  */
 export function withRegions(command: Command, help: string, unless: readonly string[] = []): Command {
-  return command
-    .option("--region <region...>", help)
-    .allowExcessArguments()
-    .hook("preAction", () => {
-      for (const word of command.args) command.parseOptions(["--region", word]);
-      if (unless.some((name) => command.getOptionValue(name) !== undefined)) return;
-      if (command.opts<RegionFlags>().region === undefined) throw missingRegionError(false);
-    });
+  return command.option("--region <region...>", help).hook("preAction", () => {
+    if (unless.some((name) => command.getOptionValue(name) !== undefined)) return;
+    if (command.opts<RegionFlags>().region === undefined) throw missingRegionError(false);
+  });
 }
 
 /** Passes the region of `withRegion` to an action as its first parameter. */

@@ -1,5 +1,5 @@
 /**
- * Works out which member of a cluster the operator means, for the commands that revoke or remove a host. The argument
+ * Works out which member of a cluster the operator means, for `patina workers remove`. The argument
  * can be a name (`iad-3`), an address (`10.0.0.7`), or a node id or its prefix (`5f3a9c1e`). Names and addresses take
  * precedence over ids.
  */

@@ -216,7 +216,7 @@ test("a refused token fails the start, and later is reported while the list stay
   const statuses: number[] = [];
   const app = await follow(connect(api, { ca, token, onRetry: ({ status }) => statuses.push(status) }), "kept");
   await untilPicked(app, { "fra-0": 100 });
-  await fleet.patina("token", "revoke", id, "--region", "fra");
+  await fleet.patina("revoke", "token", id, "--region", "fra");
   await expect.poll(() => statuses).toContain(401);
   await untilPicked(app, { "fra-0": 100 });
 });

@@ -143,7 +143,7 @@ test("the official Go client follows it", { ...withGo, timeout: 600_000 }, async
 });
 
 test("patina apps watch follows it", async () =>
-  followLines(startProgram(process.execPath, [PATINA, "apps", "watch", "hello"], fleet.env)));
+  followLines(startProgram(process.execPath, [PATINA, "apps", "resolve", "--watch", "hello"], fleet.env)));
 
 test("Drizzle writes and reads rows, and the schema becomes a type", async () => {
   const { stdout, stderr } = await runCommand(process.execPath, [
@@ -151,6 +151,6 @@ test("Drizzle writes and reads rows, and the schema becomes a type", async () =>
     fleet.host("iad-1").api.replace("https:", "http:"),
   ]);
   expect(stdout + stderr).toBe("[ { id: 'd-1', app: 'typed', state: 'started' } ]\n");
-  const types = await fleet.patina("schema", "types", "--region", "iad");
+  const types = await fleet.patina("schema", "show", "--types", "--region", "iad");
   expect(types.stdout).toMatch(/"state": 'created' \| 'started' \| 'stopped' \| 'destroyed';[^]*"cpus": number;/);
 });

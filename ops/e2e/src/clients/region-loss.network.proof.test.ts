@@ -122,7 +122,7 @@ test(
     await fleet.loseDisks("iad");
     while (performance.now() < lostMs + LOST_FOR_MS) await untilServedBy("syd", clients);
 
-    await outputOf(fleet.patina("region", "restore", "iad", "--from", "latest"));
+    await outputOf(fleet.patina("region", "restore", "--region", "iad", "--from", "latest"));
     for (const host of fleet.hosts("iad")) {
       host.powerOn();
       serveMachines(host);

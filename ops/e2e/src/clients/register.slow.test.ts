@@ -123,6 +123,7 @@ test("an undo leaves the rows of a running registrar alone", async () => {
   const undone = await fleet.patina(
     "region",
     "undo",
+    "--region",
     "iad",
     "--to",
     id,

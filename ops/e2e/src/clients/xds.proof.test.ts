@@ -161,9 +161,9 @@ describe(
         await patina("workers", "drain", "iad-2");
         await untilUsed(inRegion("iad").filter(({ worker }) => worker.name === "iad-1"));
         await patina("workers", "resume", "iad-2");
-        await patina("region", "drain", "iad");
+        await patina("region", "drain", "--region", "iad");
         await untilUsed(inRegion("fra"));
-        await patina("region", "resume", "iad");
+        await patina("region", "resume", "--region", "iad");
         await untilUsed(inRegion("iad"));
       });
       expect(wrong).toEqual([]);

@@ -32,7 +32,7 @@ const patina = async (...args: string[]): Promise<CommandResult> => runPatina([.
 
 describe("no agent answers", () => {
   test.each([
-    ["handoff list"],
+    ["handoff --list"],
     ["members"],
     ["quarantine list"],
     ["query", "SELECT 1"],

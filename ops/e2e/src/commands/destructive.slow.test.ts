@@ -38,7 +38,6 @@ const at = (name: string): string => join(fleet.dir, name);
 const out = (): string[] => ["--out", at("machines")];
 const patina = async (...args: readonly string[]): Promise<string> => outputOf(fleet.patina(...args));
 const newToken = async (): Promise<string[]> => [await fleet.token("iad", "read"), ...IAD];
-const addBack = async (): Promise<unknown> => patina("region", "add", ...SYD);
 const afterRestart = async (): Promise<unknown> => untilConsistent(fleet, 60_000);
 
 async function withMistake(cluster: string, ...args: readonly string[]): Promise<readonly string[]> {
@@ -111,7 +110,6 @@ const restoring = (command: string, cluster: string, action: string, ...args: re
 
 const CASES: readonly Case[] = [
   { command: "revoke token", given: newToken, plan: /revoke token/, event: ["iad", "revoke"] },
-  { command: "token revoke", given: newToken, plan: /revoke token/, event: ["iad", "revoke"] },
   { command: "revoke certificate", given: person, plan: /revoke certificate/, event: ["iad", "revoke"] },
   { command: "schema drop", given: hiddenTable, plan: /erase the data of spare/, event: ["iad", "drop"] },
   { command: "import", given: corrosionWithout, plan: /delete its 1 row/, event: ["iad", "import"] },
@@ -136,14 +134,17 @@ const CASES: readonly Case[] = [
   },
   restoring("region restore", "syd", "restore", "--from", "latest", "--replace"),
   restoring("region readmit", "syd", "readmit"),
-  restoring("global rollback", "global", "rollback", "--to", "latest"),
-  restoring("global restore", "global", "rebuild", "--from", "regions"),
-  restoring("global rebuild", "global", "rebuild"),
+  restoring("region rollback --global", "global", "rollback", "--to", "latest"),
+  restoring("region restore --global", "global", "rebuild", "--from", "regions"),
   { command: "quarantine discard", given: quarantinedChange, plan: /discard version 1/, event: ["syd", "discard"] },
-  { command: "members evict", given: stoppedWorker, plan: /evict node/, event: ["iad", "evict"] },
+  { command: "workers remove --keep-rows", given: stoppedWorker, plan: /evict iad-3/, event: ["iad", "evict"] },
   { command: "workers remove", given: () => ["iad-3"], plan: /including 2 machines/, event: ["iad", "remove"] },
-  { command: "revoke host", given: () => ["iad-3", ...IAD], plan: /permanently/, event: ["iad", "revoke"] },
-  { command: "fleet remove", given: () => ["iad-3", ...IAD], plan: /off the list/, event: ["iad", "revoke"] },
+  {
+    command: "workers remove --revoke --keep-rows",
+    given: () => ["iad-3", ...IAD],
+    plan: /permanently[^]*off the list/,
+    event: ["iad", "revoke"],
+  },
   {
     command: "region split",
     given: () => ["syd", "--worker", "iad-2", ...IAD, ...out()],
@@ -152,26 +153,18 @@ const CASES: readonly Case[] = [
   },
   { command: "fleet rotate", given: () => [...IAD, ...out()], plan: /round 1 of 3/, event: ["iad", "rotate"] },
   {
-    command: "region forget",
-    given: () => [...SYD, ...out()],
-    plan: /RUNNING: syd-1/,
-    event: ["global", "forget"],
-    after: addBack,
-  },
-  {
-    command: "fleet retire",
-    given: () => [...SYD, ...out()],
-    plan: /its 2 hosts/,
-    event: ["global", "forget"],
-    after: addBack,
-  },
-  {
     command: "region retire",
     given: async () => {
       await fleet.host("syd-1").stop();
-      await fleet.deliver(await patina("region", "retire", ...SYD, ...out()));
-      return SYD;
+      return [...SYD, ...out()];
     },
+    plan: /its 2 hosts/,
+    event: ["global", "forget"],
+    after: async (printed) => fleet.deliver(printed),
+  },
+  {
+    command: "region retire",
+    given: () => SYD,
     plan: /remove syd and its \d apps? from the index/,
     event: ["global", "retire"],
   },

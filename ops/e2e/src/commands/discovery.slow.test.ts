@@ -70,11 +70,11 @@ test("a first command waits for a stalled agent, and a later one turns to the ot
 test("a context is chosen once, and a missing one has an exit status of its own", async () => {
   const missing = await patina(["members"]);
   expect([missing.status, missing.stderr]).toEqual([5, expect.stringContaining("patina context NAME URL")]);
-  expect((await patina(["context", "add", "test", fleet.host("fra-1").api])).status).toBe(0);
+  expect((await patina(["context", "test", fleet.host("fra-1").api])).status).toBe(0);
   const found = await patina(["members", "--region", "iad"]);
   expect([found.status, found.stdout]).toEqual([0, expect.stringContaining("alive")]);
   expect((await patina(["members"], { PATINA_CONTEXT: "other" })).status).toBe(5);
-  expect((await patina(["context", "remove", "test"])).status).toBe(0);
+  expect((await patina(["context", "--remove", "test"])).status).toBe(0);
   expect((await patina(["members"])).status).toBe(5);
 });
 
@@ -105,7 +105,7 @@ test("a support bundle describes every agent, also a stopped one, and has neithe
 test("a lost region can be restored, even while the named agent and the global tier are down", async () => {
   const env = { PATINA_ADDR: fleet.host("global-1").api };
   expect((await patina(["checkpoint", "create", "--region", "fra"], env)).status).toBe(0);
-  const restore = ["region", "restore", "fra", "--from", "latest", "--dry-run"];
+  const restore = ["region", "restore", "--region", "fra", "--from", "latest", "--dry-run"];
   await fleet.host("fra-2").kill();
   expect((await patina(restore, { PATINA_ADDR: fleet.host("global-2").api })).status).toBe(0);
   for (const name of ["global-1", "global-2"]) await fleet.host(name).kill();

@@ -30,7 +30,13 @@ afterAll(async () => fleet.stop());
 
 test("a schema warns of misleading types, and a mistake has its file, line and column", async () => {
   expect([applied.status, applied.stderr]).toEqual([0, expect.stringContaining("things.code: STRING holds numbers")]);
-  const wrong = await patina("schema", "plan", join(fleet.dir, "own.sql"), file("b.sql", "\nCREATE TABLE b (v,);"));
+  const wrong = await patina(
+    "schema",
+    "apply",
+    "--dry-run",
+    join(fleet.dir, "own.sql"),
+    file("b.sql", "\nCREATE TABLE b (v,);"),
+  );
   expect([wrong.status, wrong.stderr]).toEqual([1, expect.stringContaining("b.sql:2:19: ")]);
 });
 

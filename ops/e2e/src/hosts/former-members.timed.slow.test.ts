@@ -22,7 +22,7 @@ test("members and status show them, evict takes their names, and their machines 
   expect(status).toBe(EXIT.findings);
   for (const { name } of former) {
     expect(stdout).toContain(`iad is waiting for ${name}`);
-    await outputOf(fleet.patina("members", "evict", name));
+    await outputOf(fleet.patina("workers", "remove", "--keep-rows", name));
   }
   // The router has counted the region as lost meanwhile, and learns with its next question that it is not.
   await until("status is green", async () => (await fleet.patina("status")).status === EXIT.ok);

@@ -120,7 +120,7 @@ test("routers without a common seed meet again after gossip has forgotten their 
   const others = async (host: Host): Promise<string[]> => (await host.members()).map(({ state }) => state).sort();
   for (const host of [a, b])
     await until("the other is dead", async () => (await others(host)).join() === "dead,left", WITHIN_MS);
-  await outputOf(fleet.patina("token", "revoke", token.split("_")[1] ?? "", "--global"));
+  await outputOf(fleet.patina("revoke", "token", token.split("_")[1] ?? "", "--global"));
   for (const host of [a, b]) expect(await host.client.text("/v1/tokens")).not.toContain(token.split("_")[1]);
   await fleet.skip({ hours: 75 });
   for (const host of [a, b])

@@ -59,7 +59,7 @@ function answer({ searchParams: query, pathname }: URL, response: ServerResponse
 /** Starts the API server of a cluster with its own authority. `account` gets the files of a service account. */
 async function startApiServer(account: string): Promise<string> {
   const [authority, member, { ip }] = [join(account, "authority"), join(account, "server"), fleet.host("iad-1")];
-  await outputOf(fleet.patina("tls", "ca", authority, "--cluster", "kubernetes"));
+  await outputOf(fleet.patina("tls", "ca", authority, "--region", "kubernetes"));
   await outputOf(fleet.patina("tls", "issue", "--ca", authority, "--out", member, "--host", ip));
   const [cert, key] = ["member.crt", "member.key"].map((name) => readFileSync(join(member, name)));
   copyFileSync(join(authority, "ca.crt"), join(account, "ca.crt"));

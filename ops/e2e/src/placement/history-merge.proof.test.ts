@@ -18,7 +18,7 @@ test("after a merge, history has each machine's present state", async () => {
   await put(member, ["deleted", "kept"]);
   await expectHistory(away, ["deleted", "kept"]);
   await away.stop();
-  await outputOf(fleet.patina("members", "evict", away.name, "--region", "iad"));
+  await outputOf(fleet.patina("workers", "remove", "--keep-rows", away.name, "--region", "iad"));
   await remove(member, ["deleted"]);
   await put(member, ["new"]);
   await fleet.skip({ hours: 3 });

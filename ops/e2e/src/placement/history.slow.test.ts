@@ -45,7 +45,7 @@ test("all agents give the same changes, and a router knows each moment", async (
     [4, undefined],
     [2, undefined],
   ]);
-  const cut = await fleet.patina("history", "shop", "--limit", "3");
+  const cut = await fleet.patina("apps", "history", "shop", "--limit", "3");
   expect([cut.stdout, cut.stderr]).toEqual([expect.stringContaining("a:1 → b:1"), expect.stringContaining("cut off")]);
 });
 
@@ -152,7 +152,7 @@ test("after a restore, history has the restored machines", async () => {
   await outputOf(fleet.patina("checkpoint", "create", "--region", "fra"));
   await host.client.transact(["DELETE FROM machines WHERE cpus > 1100", "UPDATE machines SET state = 'stopped'"]);
   await expectPresent(host, 1091);
-  await outputOf(fleet.patina("region", "restore", "fra", "--from", "latest", "--replace"));
+  await outputOf(fleet.patina("region", "restore", "--region", "fra", "--from", "latest", "--replace"));
   await fleet.untilEqual("fra");
   for (const each of fleet.hosts("fra")) await expectPresent(each, 1190);
 });

@@ -329,12 +329,12 @@ describe("a router", () => {
   test("shows the knowledge of every tier about an app on one screen", async () => {
     await client("iad", 1).transact([insert("e1", "explained"), insert("e2", "explained")]);
     await indexed("explained", "iad");
-    const { status, stdout } = await patina("explain", "explained", "--verbose");
+    const { status, stdout } = await patina("apps", "explain", "explained", "--verbose");
     expect(status).toBe(0);
     for (const said of ["explained has", "iad", "fra", "not here", "serving", "fresh", "closed", "the same"]) {
       expect(stdout).toContain(said);
     }
-    const json = await patina("explain", "explained", "-o", "json");
+    const json = await patina("apps", "explain", "explained", "-o", "json");
     const { regions } = JSON.parse(json.stdout) as { regions: { region: string; says: { machines: number } }[] };
     expect(regions.map(({ region, says }) => `${region} ${says.machines}`)).toEqual(["fra 0", "iad 2"]);
   });
@@ -388,7 +388,7 @@ describe("a router", () => {
     expect(iad?.ageMs).toBeGreaterThan(0);
     expect((await resolve("never-was", "", alone)).result).toBe("unknown");
     expect(ready).toBe(false);
-    const explained = await patina("explain", "explained");
+    const explained = await patina("apps", "explain", "explained");
     expect(explained.status).toBe(0);
     expect(explained.stdout).toContain("does not answer");
     await fleet.startAgents();

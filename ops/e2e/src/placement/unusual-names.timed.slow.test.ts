@@ -70,7 +70,7 @@ test("every app that can be published is in the index soon, and the others are r
   });
   expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
   await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
-  const explained = await fleet.patina("explain", "x".repeat(300), "-o", "json");
+  const explained = await fleet.patina("apps", "explain", "x".repeat(300), "-o", "json");
   expect(explained.stdout).toContain("the name has 300 characters, but the limit is 255");
 
   for (const app of apps) {

@@ -56,7 +56,7 @@ test("a member that did not take a base restores it automatically, after which t
   const base = await patina<{ by: { node: string } }>(
     0,
     "checkpoint",
-    "show",
+    "info",
     must(verified, "an id"),
     "--region",
     "iad",
@@ -71,7 +71,14 @@ test("a member that did not take a base restores it automatically, after which t
 
 test("a drill compares the checkpoint with live rows, and the metrics show the state of the checkpoints", async () => {
   await until("a checkpoint has the row", async () => {
-    const [proof] = await patina<{ sampled: number; tookMs: number }[]>(0, "checkpoint", "drill", "--region", "iad");
+    const [proof] = await patina<{ sampled: number; tookMs: number }[]>(
+      0,
+      "checkpoint",
+      "verify",
+      "--drill",
+      "--region",
+      "iad",
+    );
     return (proof?.sampled ?? 0) > 0;
   });
   const text = await must(agents()[0], "an agent").client.text("/metrics");
@@ -106,13 +113,13 @@ test("a drill of a damaged checkpoint fails, is not recorded as verified, and ma
   const store = join(fileURLToPath(fleet.checkpoints), "v1/iad");
   const path = join(store, "img", chunk.slice(0, 2), `${chunk}.${content.chunks[0]?.copy}`);
   writeFileSync(path, Buffer.from(readFileSync(path)).fill(0, 10, 50));
-  const failed = await fleet.patina("checkpoint", "drill", id, "--region", "iad");
+  const failed = await fleet.patina("checkpoint", "verify", "--drill", id, "--region", "iad");
   expect(failed).toMatchObject({ status: 7, stderr: expect.stringContaining("checkpoint-damaged") as string });
   expect(existsSync(join(store, "v", id))).toBe(false);
   const metrics = await Promise.all(agents().map(async (agent) => agent.client.text("/metrics")));
   expect(metrics.join("")).toMatch(/^patina_checkpoint_failures_total\{work="drill"\} [1-9]/m);
   expect(existsSync(join(store, "damaged", chunk.slice(0, 2), `${chunk}.${content.chunks[0]?.copy}.json`))).toBe(true);
-  await patina(0, "checkpoint", "drill", (await created()).id, "--region", "iad");
+  await patina(0, "checkpoint", "verify", "--drill", (await created()).id, "--region", "iad");
   // The checkpoint has one chunk. The new base stored its content under another id.
   await patina(7, "checkpoint", "verify", id, "--region", "iad");
 });
@@ -139,7 +146,7 @@ test("a lost bucket is reported, stops all pruning, and is filled again by the n
     stderr: expect.stringContaining("retention-refused") as string,
   });
   await created();
-  await patina(0, "checkpoint", "drill", "--region", "iad");
+  await patina(0, "checkpoint", "verify", "--drill", "--region", "iad");
   await until("no checkpoint is missing", async () => (await info()).lost.length === 0, 30_000);
   expect((await fleet.patina("checkpoint", "verify", "--quick", "--region", "iad")).status).toBe(0);
   expect(existsSync(join(store, "v1/iad/v"))).toBe(true);

@@ -83,7 +83,9 @@ test("a failed drill fails `status` and shows in `info`, until the members have 
   await checkpointAt(first);
   const id = await latest();
   flipBit(await chunkOf(id));
-  expect((await fleet.patina("checkpoint", "drill", "--region", "iad")).stderr).toContain("checkpoint-damaged");
+  expect((await fleet.patina("checkpoint", "verify", "--drill", "--region", "iad")).stderr).toContain(
+    "checkpoint-damaged",
+  );
   const isReported = async (): Promise<boolean> => {
     const { status, stdout } = await fleet.patina("status");
     return status === EXIT.findings && stdout.includes("a test restore has failed");

@@ -107,7 +107,7 @@ test("a delta that does not follow from its parent is found, and a restore falls
 
   const verified = await fleet.patina("checkpoint", "verify", "latest", "--region", "iad");
   expect([verified.status, verified.stdout]).toEqual([7, expect.stringContaining("its rows do not follow from")]);
-  const restored = await fleet.patina("region", "restore", "iad", "--from", "latest", "--replace");
+  const restored = await fleet.patina("region", "restore", "--region", "iad", "--from", "latest", "--replace");
   expect(restored.stderr).toContain("cannot be restored: its rows do not follow from the checkpoint before");
   expect([restored.status, restored.stdout]).toEqual([0, expect.stringContaining("newer checkpoints are damaged")]);
   await fleet.startAgents();
@@ -190,7 +190,7 @@ async function covering(ids: readonly string[]): Promise<string> {
   await until(
     "a checkpoint has all rows",
     async () => {
-      const { stdout } = await fleet.patina("checkpoint", "show", "latest", "--region", "iad", "-o", "json");
+      const { stdout } = await fleet.patina("checkpoint", "info", "latest", "--region", "iad", "-o", "json");
       const shown = JSON.parse(stdout) as { id: string; digest: string };
       found = shown.id;
       return shown.digest === digest;

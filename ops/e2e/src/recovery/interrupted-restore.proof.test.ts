@@ -15,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(async () => fleet.stop());
 
-const RESTORE = ["region", "restore", "iad", "--from", "latest", "--replace"];
+const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
 
 /** Sends SIGKILL as soon as the command announces this step. */
 async function killAt(step: string, env: NodeJS.ProcessEnv, args = RESTORE): Promise<void> {

@@ -72,7 +72,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       expect(created, created.stderr).toMatchObject({ status: 0 });
       expect(await patina("checkpoint", "verify", "latest")).toMatchObject({ status: 0 });
       await it.loseDisks("iad");
-      const restored = await patina("region", "restore", "iad", "--from", "latest", "--replace");
+      const restored = await patina("region", "restore", "--region", "iad", "--from", "latest", "--replace");
       expect(restored, restored.stderr).toMatchObject({ status: 0 });
       await it.startAgents();
       expect((await it.client("iad-1").query("SELECT id FROM machines")).rows).toEqual([["m1"]]);
@@ -81,8 +81,8 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
     test("fills its bucket again after every object was deleted", async () => {
       const bucket = openObjectStore(it.checkpoints);
       for (const { key } of await bucket.list("")) await bucket.delete(key);
-      for (const command of ["create", "drill", "verify"]) {
-        const ran = await patina("checkpoint", command, "--region", "iad");
+      for (const command of ["create", "verify --drill", "verify"]) {
+        const ran = await patina("checkpoint", ...command.split(" "), "--region", "iad");
         expect(ran, ran.stderr).toMatchObject({ status: 0 });
       }
     });

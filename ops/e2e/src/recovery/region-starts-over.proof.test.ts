@@ -38,7 +38,9 @@ test("a region without disks and checkpoints starts over, and publishes again", 
   await found("before");
   await patina("checkpoint", "create", "--region", "iad");
   await fleet.killAgents("iad");
-  expect(await patina("region", "restore", "iad", "--from", "latest", "--replace")).toContain("generation 2");
+  expect(await patina("region", "restore", "--region", "iad", "--from", "latest", "--replace")).toContain(
+    "generation 2",
+  );
   await fleet.startAgents("iad");
 
   await until(

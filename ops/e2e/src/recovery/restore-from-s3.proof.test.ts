@@ -56,7 +56,7 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
 
       observer.expectLost("iad");
       await fleet.loseDisks("iad");
-      expect(await patina("region", "restore", "iad", "--from", "latest")).toContain("generation 2");
+      expect(await patina("region", "restore", "--region", "iad", "--from", "latest")).toContain("generation 2");
       await fleet.startAgents("iad");
       await fleet.untilEqual("iad", SETTLED_WITHIN_MS);
       expect((await fleet.host("iad-3").digest()).digest).toBe(digest);

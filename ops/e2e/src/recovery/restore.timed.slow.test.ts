@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(async () => fleet.stop());
 
-const RESTORE = ["region", "restore", "iad", "--from", "latest"];
+const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest"];
 const patina = async (...args: string[]): Promise<string> => outputOf(fleet.patina(...args));
 const checkpointAt = async (name: string): Promise<string> =>
   (await fleet.client(name).request<{ id: string }>("/v1/checkpoints", { method: "POST" })).id;
@@ -75,7 +75,7 @@ describe("a restore", () => {
     await revoke(second, late);
     await second.kill();
     await fleet.heal();
-    await patina("region", "rollback", "iad", "--to", id);
+    await patina("region", "rollback", "--region", "iad", "--to", id);
     expect([await accepts(first, revoked), await accepts(first, newer)]).toEqual([false, true]);
     await second.start();
     await fleet.untilEqual("iad");
@@ -83,9 +83,9 @@ describe("a restore", () => {
 
     await checkpointAt("iad-1");
     await fleet.loseDisks("iad");
-    await patina("global", "rebuild"); // The lost region has to stay known.
+    await patina("region", "restore", "--global", "--from", "regions"); // The lost region has to stay known.
     expect((await fleet.patina("status")).stdout).toContain("iad does not answer: all 2 agents are unreachable");
-    await patina("region", "restore", "iad", "--from", id);
+    await patina("region", "restore", "--region", "iad", "--from", id);
     await fleet.startAgents("iad");
     expect(await Promise.all([revoked, late, newer].map(async (it) => accepts(second, it)))).toEqual([
       false,
@@ -109,16 +109,25 @@ describe("a restore", () => {
   test("is listed in the order of time, and times that cannot be meant are refused", async () => {
     const times = (await patina("checkpoint", "list", "--region", "iad")).match(/\d{8}T[\d.]+Z/g);
     expect(times).toEqual(times?.toSorted());
-    const undo = ["region", "undo", "iad", "--to", await checkpointAt("iad-1"), "--until", "2020-01-01T00:00:00Z"];
+    const undo = [
+      "region",
+      "undo",
+      "--region",
+      "iad",
+      "--to",
+      await checkpointAt("iad-1"),
+      "--until",
+      "2020-01-01T00:00:00Z",
+    ];
     expect((await fleet.patina(...undo)).stderr).toContain("--until is earlier than --to");
-    expect((await fleet.patina("region", "rollback", "iad", "--to", "2027-02-30T00:00:00Z")).stderr).toContain(
-      "no day",
-    );
+    expect(
+      (await fleet.patina("region", "rollback", "--region", "iad", "--to", "2027-02-30T00:00:00Z")).stderr,
+    ).toContain("no day");
   });
 
   test("of an empty index keeps its tokens, and ends when the router knows the apps", async () => {
     const token = await fleet.token("global", "read");
-    await patina("global", "rebuild");
+    await patina("region", "restore", "--global", "--from", "regions");
     expect(await accepts(fleet.host("global-1"), token)).toBe(true);
     expect(await fleet.client("global-1").request("/v1/apps/web/placement")).toMatchObject({ result: "found" });
   });
@@ -148,14 +157,22 @@ describe("a restore", () => {
     await until("it warns", async () => String((await host.readiness()).warnings).includes("another fleet"));
     await host.loseDisk();
     expect((await staging.patina(...RESTORE)).stderr).toContain("store-foreign");
-    expect((await runPatina(["check", host.config])).status).toBe(78);
+    expect((await runPatina(["config", "check", host.config])).status).toBe(78);
     expect((await runAgent("regional", host.config)).status).toBe(78);
     expect(stored()).toEqual(before);
 
     await outputOf(
-      runPatina(["checkpoint", "adopt", fleet.checkpoints, "iad", "--ca", join(staging.authority("iad"), "ca.crt")]),
+      runPatina([
+        "checkpoint",
+        "adopt",
+        fleet.checkpoints,
+        "--region",
+        "iad",
+        "--ca",
+        join(staging.authority("iad"), "ca.crt"),
+      ]),
     );
-    expect((await runPatina(["check", host.config])).status).toBe(0);
+    expect((await runPatina(["config", "check", host.config])).status).toBe(0);
   });
 
   test("that removes many apps names the command that takes them out of the index", async () => {
@@ -165,7 +182,7 @@ describe("a restore", () => {
     await fleet.client("iad-1").request("/v1/transactions", { method: "POST", body });
     await patina("verify", "--within", "30");
     const remedy = "patina apps withdraw --region iad";
-    expect((await fleet.patina("region", "rollback", "iad", "--to", id)).stderr).toContain(remedy);
+    expect((await fleet.patina("region", "rollback", "--region", "iad", "--to", id)).stderr).toContain(remedy);
     expect((await fleet.patina("verify", "--within", "0")).stdout).toContain(remedy);
     const isWithdrawn = async (): Promise<boolean> => {
       await patina("apps", "withdraw", "--region", "iad");
@@ -177,7 +194,7 @@ describe("a restore", () => {
   test("during a cut leaves both sides known to later commands", async () => {
     const id = await checkpointAt("iad-1");
     await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);
-    await patina("region", "rollback", "iad", "--to", id);
+    await patina("region", "rollback", "--region", "iad", "--to", id);
     expect(await patina("members", "--region", "iad")).toContain("unheard");
     expect((await fleet.patina(...RESTORE)).stderr).toContain("iad is running (iad-1, iad-2)");
     await fleet.heal();

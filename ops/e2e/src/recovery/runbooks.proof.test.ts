@@ -112,7 +112,9 @@ describe("two regions", NEEDS, () => {
     expect(await page.next("region undo", iad)).toContain("10 rows to write");
     expect(await page.next("region undo", iad)).toContain("10 rows written");
     expect(await machinesAt(bad)).toHaveLength(before.length + 92);
-    expect((await fleet.patina("region", "rollback", "iad", "--to", "2020-01-01T00:00:00Z")).status).toBe(3);
+    expect((await fleet.patina("region", "rollback", "--region", "iad", "--to", "2020-01-01T00:00:00Z")).status).toBe(
+      3,
+    );
     expect(readdirSync(dirname(good.nodeDir)).filter((name) => name.includes("generation"))).toEqual([]);
     // The plan goes to stderr, which `page.next` does not return.
     page.take('patina region rollback --region "$REGION" --to "$CHECKPOINT" --dry-run');
@@ -242,13 +244,24 @@ describe("the standalone fleet", NEEDS, () => {
     const { config, env } = fleet.host("iad-1");
     proxy.set({ kind: "error", status: 403, code: "AccessDenied" }, { isHit: (method) => method === "DELETE" });
     onTestFinished(() => proxy.set(undefined));
-    const { status, stdout, stderr } = await runPatina(["check", config], env);
+    const { status, stdout, stderr } = await runPatina(["config", "check", config], env);
     expect([status, stdout + stderr]).toEqual([78, expect.stringContaining("--retention none")]);
-    await outputOf(runPatina(["check", config], { ...env, PATINA__CHECKPOINT__RETENTION: "none" }));
-    await outputOf(runPatina(["fleet", "init", "iad", "--retention", "none", ...dir]));
+    await outputOf(runPatina(["config", "check", config], { ...env, PATINA__CHECKPOINT__RETENTION: "none" }));
+    await outputOf(runPatina(["fleet", "init", "--region", "iad", "--retention", "none", ...dir]));
     const file = join(fleet.dir, "again.machine");
     await outputOf(
-      runPatina(["fleet", "add", "iad", "iad-1", "--address", fleet.host("iad-1").address, "--out", file, ...dir]),
+      runPatina([
+        "fleet",
+        "add",
+        "iad-1",
+        "--region",
+        "iad",
+        "--address",
+        fleet.host("iad-1").address,
+        "--out",
+        file,
+        ...dir,
+      ]),
     );
     expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
   });

@@ -281,7 +281,7 @@ describe("the command line", () => {
       "the map is known to be complete",
       async () => (await patina("apps", "resolve", "nobody")).status === 3,
     );
-    expect((await patina("checkpoint", "show", "latest", "--region", "iad")).status).toBe(3);
+    expect((await patina("checkpoint", "info", "latest", "--region", "iad")).status).toBe(3);
     expect((await patina("query", "--region", "nowhere", "SELECT 1")).status).toBe(3);
     expect((await patina("query", "SELEC 1")).status).toBe(1);
     expect((await patina("exec", "SELECT 1")).status).toBe(2);

@@ -23,19 +23,17 @@ test("an evicted member returns under a new id and catches up", async () => {
   const before = await third.request<{ holdings: object } & Members>("/v1/digest");
   const { self } = await third.request<Members>("/v1/members");
 
-  const alive = await fleet.patina("members", "evict", self.nodeId.slice(0, 12), "--region", "iad");
-  expect([alive.status, alive.stderr]).toEqual([2, expect.stringContaining("is alive")]);
-  const which = await fleet.patina("members", "evict", "", "--region", "iad");
-  expect([which.status, which.stderr]).toEqual([2, expect.stringContaining("2 members of iad begin with")]);
+  const alive = await fleet.patina("workers", "remove", "--keep-rows", self.nodeId.slice(0, 12), "--region", "iad");
+  expect([alive.status, alive.stderr]).toEqual([2, expect.stringContaining("as alive")]);
   await victim.kill();
   await until("the member is dead", async () => {
     const { members } = await first.request<Members>("/v1/members");
     return members.find(({ nodeId }) => nodeId === self.nodeId)?.state === "dead";
   });
-  const evicted = await fleet.patina("members", "evict", self.nodeId.slice(0, 12), "--region", "iad");
-  expect([evicted.status, evicted.stdout]).toEqual([0, `iad evicted ${self.nodeId}\n`]);
-  const again = await fleet.patina("members", "evict", self.nodeId, "--region", "iad");
-  expect([again.status, again.stderr]).toEqual([3, expect.stringContaining("member-unknown")]);
+  const evicted = await fleet.patina("workers", "remove", "--keep-rows", self.nodeId.slice(0, 12), "--region", "iad");
+  expect([evicted.status, evicted.stdout]).toEqual([0, `${self.nodeId.slice(0, 12)} in iad is evicted\n`]);
+  const again = await fleet.patina("workers", "remove", "--keep-rows", self.nodeId, "--region", "iad");
+  expect(again.status, again.stderr).toBe(0);
 
   await victim.start();
   await until("the member has enlisted again", () => victim.log().includes("it rejoins under a new id"));

@@ -103,7 +103,7 @@ describe("the command line", () => {
       "iad-1",
     );
     expect([refused.status, refused.stderr]).toEqual([6, expect.stringContaining("not-owner: jobs")]);
-    const taken = await fleet.patina("claim", "jobs", "cli", "--region", "iad", "--agent", "iad-2");
+    const taken = await fleet.patina("handoff", "--claim", "jobs", "cli", "--region", "iad", "--agent", "iad-2");
     expect([taken.status, taken.stdout]).toEqual([0, expect.stringMatching(/cli\s+iad-2\s+2/)]);
     const pair = await fleet.patina("handoff", "volumes", "h,1", "--to", "iad-2", "--region", "iad");
     expect([pair.status, pair.stderr]).toEqual([0, ""]);
@@ -111,16 +111,16 @@ describe("the command line", () => {
     const misspelt = await fleet.patina("handoff", "volumes", "h,1", "--to", "iad-22", "--region", "iad");
     expect([misspelt.status, misspelt.stderr]).toEqual([0, expect.stringContaining("no agent runs as worker iad-22")]);
     const usage = [
-      ["claim", "jobs", "none", "--region", "iad"],
+      ["handoff", "--claim", "jobs", "none", "--region", "iad"],
       ["handoff", "jobs", "cli", "--region", "iad"],
-      ["claim", "notes", "n", "--region", "iad"],
+      ["handoff", "--claim", "notes", "n", "--region", "iad"],
     ];
     const statuses = await Promise.all(usage.map(async (args) => (await fleet.patina(...args)).status));
     expect(statuses).toEqual([3, 2, 2]);
   });
 
   test("lists no disputed rows in a healthy region", async () => {
-    const { stdout } = await fleet.patina("handoff", "list", "--region", "iad", "-o", "json");
+    const { stdout } = await fleet.patina("handoff", "--list", "--region", "iad", "-o", "json");
     const { agents: reports } = JSON.parse(stdout) as { agents: object[] };
     expect(reports).toMatchObject(NAMES.map((name) => ({ agent: name, worker: name, doubtful: [], fenced: [] })));
   });
@@ -189,7 +189,7 @@ describe("a worker that was cut off", () => {
     await write(0, "late", 66);
     await fleet.host("iad-1").kill();
     await start("iad-2", "iad-3");
-    const { stdout } = await fleet.patina("claim", "jobs", "late", "--region", "iad", "--agent", "iad-2");
+    const { stdout } = await fleet.patina("handoff", "--claim", "jobs", "late", "--region", "iad", "--agent", "iad-2");
     expect(stdout).toMatch(/late\s+iad-2\s+1/);
     await start("iad-1");
     await fleet.untilEqual("iad");
@@ -201,7 +201,7 @@ describe("a worker that was cut off", () => {
     });
     const metrics = await must(agents()[0], "an agent").client.text("/metrics");
     expect(metrics).toContain('patina_fenced_writes_total{writer="self"} 1');
-    const listed = await fleet.patina("handoff", "list", "--region", "iad");
+    const listed = await fleet.patina("handoff", "--list", "--region", "iad");
     expect(listed.stdout).toMatch(/iad-1\s+fenced\s+jobs\s+late\s+iad-2/);
   });
 });

@@ -85,9 +85,9 @@ describe("a change that cannot be applied", () => {
       expect(await stateOf("p1", i)).toBe("started");
       await until("it is reported", async () => (await warningsOf(i)).includes("1 change of another agent cannot be"));
     }
-    const { stdout } = await patina("explain", "poison");
+    const { stdout } = await patina("apps", "explain", "poison");
     expect(stdout).toContain("quarantined change of poison in iad: CHECK constraint failed: state IN");
-    expect((await patina("explain", "another")).stdout).not.toContain("quarantined change");
+    expect((await patina("apps", "explain", "another")).stdout).not.toContain("quarantined change");
     await client(1).transact(["INSERT INTO machines (id, app, state) VALUES ('p3', 'poison', 'started')"]);
     expectWithin(
       1000,

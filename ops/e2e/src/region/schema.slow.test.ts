@@ -33,7 +33,7 @@ async function schemaFile(name: string, more: string): Promise<string> {
 describe("patina schema", () => {
   test("plan shows the changes without applying them", async () => {
     const file = await schemaFile("plan.sql", "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body TEXT);");
-    const { status, stdout } = await patina("schema", "plan", file);
+    const { status, stdout } = await patina("schema", "apply", "--dry-run", file);
     expect([status, stdout]).toEqual([0, "+ table notes\n"]);
     await expect(client(0).query("SELECT * FROM notes")).rejects.toMatchObject({ code: "sql-error" });
   });
@@ -82,7 +82,7 @@ describe("patina schema", () => {
     expect((await client(2).query("SELECT * FROM notes")).columns).toEqual(["id"]);
     const broken = join(dir, "broken.sql");
     writeFileSync(broken, "CREATE TABLE");
-    expect((await patina("schema", "plan", broken)).stderr).toContain("schema-invalid");
+    expect((await patina("schema", "apply", "--dry-run", broken)).stderr).toContain("schema-invalid");
   });
 });
 
@@ -92,7 +92,16 @@ test("a schema without its comments is refused until they are named, and warns t
   writeFileSync(file, sql.replaceAll(/^--.*$/gm, ""));
   const refused = await patina("schema", "apply", file);
   expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("--ignore machines.@app")]);
-  const planned = await patina("schema", "plan", file, "--ignore", "machines.@app", "--ignore", "machines.@owner");
+  const planned = await patina(
+    "schema",
+    "apply",
+    "--dry-run",
+    file,
+    "--ignore",
+    "machines.@app",
+    "--ignore",
+    "machines.@owner",
+  );
   expect([planned.stdout, planned.stderr]).toEqual([
     "- machines.@app\n- machines.@owner\n",
     expect.stringContaining("the region publishes no apps"),

@@ -64,7 +64,7 @@ describe.each([
       tokens[right] = await tokenOf(cluster, right === "revoked" ? "operate" : right);
     }
     const where = cluster === "global" ? ["--global"] : ["--region", cluster];
-    await patina("token", "revoke", ...where, must(tokens["revoked"]?.slice(7, 23), "an id"));
+    await patina("revoke", "token", ...where, must(tokens["revoked"]?.slice(7, 23), "an id"));
     const client = new PatinaClient(api(agent), { sign: async () => `Bearer ${tokens["operate"]}` });
     const body = { right: "write", expires_in_seconds: 1 };
     tokens["expired"] = (await client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;

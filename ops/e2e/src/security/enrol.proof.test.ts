@@ -51,7 +51,7 @@ async function skipUntil(fleet: Fleet, host: Host, seconds: number, isDone: () =
 }
 
 async function rotate(fleet: Fleet, cluster: string): Promise<CommandResult> {
-  return fleet.patina("fleet", "rotate", cluster, "--out", join(fleet.dir, "machines"));
+  return fleet.patina("fleet", "rotate", "--region", cluster, "--out", join(fleet.dir, "machines"));
 }
 
 /** Tries until all agents have loaded the files of the round before. Returns what the command has printed. */

@@ -273,7 +273,7 @@ test("a revoked token enrols no host, and a revoked host neither renews nor enro
   await outputOf(fleet.patina("revoke", "token", revoked.token, "--region", "iad"));
   await expect(apply({ token: revoked.token })).rejects.toMatchObject(refusal("join-token-refused", "was revoked"));
 
-  await outputOf(fleet.patina("revoke", "host", nodeOf(host), "--region", "iad"));
+  await outputOf(fleet.patina("workers", "remove", "--revoke", nodeOf(host), "--region", "iad"));
   const identity = { certificate: keyFileOf(host, "member.crt"), key: keyFileOf(host, "member.key") };
   await expect(call(API.renew.path, { identity })).rejects.toMatchObject(refusal("credential-refused", "revoked"));
   const again = await enrol(host, signer, token);
@@ -288,8 +288,8 @@ test("mistakes are named", async () => {
     [() => host.join(signer.api.replace("https", "http"), "--token", token), 2, "not an https:// URL"],
     [() => host.join(closed, "--token", token, "--wait", "0"), 4, "does not answer"],
     [() => enrol(signer, signer, token), 1, "joins with its join bundle"],
-    [() => fleet.patina("fleet", "token", "global"), 2, "only workers enrol"],
-    [() => fleet.patina("fleet", "token", "iad", "--network", "10.0.0.0"), 2, "10.1.0.0/16"],
+    [() => fleet.patina("fleet", "token", "--global"), 2, "only workers enrol"],
+    [() => fleet.patina("fleet", "token", "--region", "iad", "--network", "10.0.0.0"), 2, "10.1.0.0/16"],
   ] as const;
   for (const [run, status, text] of cases)
     expect(await run()).toMatchObject({ status, stderr: expect.stringContaining(text) });

@@ -98,7 +98,8 @@ test("five years pass without a login and without a failed request", OPTIONS, as
   await site.patina(...PERSON);
   await site.eventually(["status"], /iad +7 of 7/);
   for (const host of [sleeper, revoked]) await host.stop();
-  await site.patina("revoke", "host", must(memberNameOf(certificateOf(revoked)), "a member").node, ...IAD);
+  const { node: revokedNode } = must(memberNameOf(certificateOf(revoked)), "a member");
+  await site.patina("workers", "remove", revokedNode, "--revoke", "--force", "--keep-rows", ...IAD);
   const requests = new SteadyRequests({ url: `http://${proxy.ip}:8000/`, headers: { host: "hello" } }, undefined, 100);
   onTestFinished(async () => requests.stop());
 

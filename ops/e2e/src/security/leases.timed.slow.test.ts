@@ -133,7 +133,7 @@ test.each([
   await fleet.client(`${host.cluster}-1`).request(`/v1/tokens/${token}`, { method: "DELETE" });
   expect(await streams.outlasting()).toEqual([]);
   expect(staying.open.size).toBe(count);
-  await outputOf(fleet.patina("token", "revoke", other, ...whereIs(host.cluster)));
+  await outputOf(fleet.patina("revoke", "token", other, ...whereIs(host.cluster)));
   expect(await staying.outlasting()).toEqual([]);
   expect(host.log()).not.toContain(token.slice(-43));
 });

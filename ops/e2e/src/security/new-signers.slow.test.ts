@@ -52,8 +52,10 @@ test("all signers are replaced at once, and enrolled hosts renew", { timeout: 40
   const nodes = await Promise.all(former.map(async (signer) => (await signer.digest()).node));
   await Promise.all(former.map(async (signer) => fleet.discard(signer, "kill")));
   await age(fleet, running, 15 * DAY_MS);
-  for (const { name } of former)
-    expect((await fleet.patina("fleet", "remove", name, "--region", "iad")).stderr).toContain("is revoked");
+  for (const { name } of former) {
+    const { stderr } = await fleet.patina("workers", "remove", name, "--region", "iad", "--revoke", "--force");
+    expect(stderr).toContain("is revoked");
+  }
   const { revocations } = await running.client.call(API.listRevocations);
   expect(revocations.map(({ id }) => id).toSorted()).toEqual(nodes.map((node) => hostId("iad", node)).toSorted());
 

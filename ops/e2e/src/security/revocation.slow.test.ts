@@ -102,7 +102,7 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
     expect([mistake, (await fleet.patina("revoke", ...mistake)).status]).not.toEqual([mistake, 0]);
   const said = await outputOf(fleet.patina("revoke", "certificate", join(out, "iad.crt"), "--region", "iad"));
   for (const token of [hers, child]) expect(said).toContain(token.slice(7, 23));
-  await outputOf(fleet.patina("token", "revoke", replaced, "--keep-issued", "--region", "iad"));
+  await outputOf(fleet.patina("revoke", "token", replaced, "--keep-issued", "--region", "iad"));
   const accepted = await Promise.all(
     [hers, child, replaced, successor].map(async (token) => isAccepted(second, token)),
   );
@@ -181,7 +181,7 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
   expect([await countOf(first, "stolen"), await idsAt(router, "stolen")]).toEqual([0, []]);
 
   await lost.kill();
-  await outputOf(fleet.patina("region", "rollback", "iad", "--to", before));
+  await outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", before));
   expect(await countOf(first, "later")).toBe(0);
   const refusedBefore = await first.metric("patina_refused_total", 'reason="revoked"');
   lost.launch();
@@ -206,7 +206,7 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
   await lost.kill();
 });
 
-test("`fleet remove` shuts a running worker out, and its name then gets another key", async () => {
+test("`workers remove --revoke` shuts a running worker out, and its name then gets another key", async () => {
   const lost = await fleet.add("iad");
   const before = memberPair(lost).key;
   // The operator's list has to name the ports of these hosts.
@@ -216,13 +216,13 @@ test("`fleet remove` shuts a running worker out, and its name then gets another 
     list,
     JSON.stringify({ ...plan, machines: plan.machines.map((it) => ({ ...it, api: fleet.host(it.name).api })) }),
   );
-  const { status, stderr } = await fleet.patina("fleet", "remove", "iad", lost.name);
+  const { status, stderr } = await fleet.patina("workers", "remove", lost.name, "--revoke", "--force", "--keep-rows");
   expect([status, stderr]).toEqual([0, expect.stringMatching(/iad-4 \(node \w+\) is revoked/)]);
   await expectShutOut(lost);
   await expect(put(lost, "stolen")).rejects.toThrow("the host of iad-4 was revoked");
   await lost.kill();
   const file = join(fleet.dir, "again.machine");
-  await outputOf(fleet.patina("fleet", "add", "iad", lost.name, "--address", lost.address, "--out", file));
+  await outputOf(fleet.patina("fleet", "add", lost.name, "--region", "iad", "--address", lost.address, "--out", file));
   const { files } = JSON.parse(readFileSync(file, "utf8")) as { files: { path: string; text: string }[] };
   expect(files.find(({ path }) => path.endsWith("member.key"))?.text).toEqual(expect.not.stringContaining(before));
 });
@@ -237,7 +237,7 @@ test("regions refuse a revoked router, and a rebuilt index keeps the revocations
     async () => (await refusalOf(lost, fleet.host("iad-2"))).includes("its host was revoked"),
     60_000,
   );
-  await outputOf(fleet.patina("global", "rebuild"));
+  await outputOf(fleet.patina("region", "restore", "--global", "--from", "regions"));
   expect(await outputOf(fleet.patina("revoke", "list", "--global"))).toContain(`host:global/${node}`);
 });
 

@@ -30,7 +30,13 @@ async function untilStoredBy(host: Host): Promise<void> {
 async function rotate(fleet: Fleet): Promise<void> {
   for (let round = 1; round <= 3; round++) {
     const hasBegun = async (): Promise<boolean> => {
-      const { status, stdout } = await fleet.provision("rotate", "iad", "--out", join(fleet.dir, "machines"));
+      const { status, stdout } = await fleet.provision(
+        "rotate",
+        "--region",
+        "iad",
+        "--out",
+        join(fleet.dir, "machines"),
+      );
       if (status === 0) await fleet.deliver(stdout);
       return status === 0;
     };
@@ -45,7 +51,7 @@ test("a restore keeps what a revoked host had stored before, and puts its later 
     await writeAt(lost, "early");
     await checkpointAt(lost);
     await lost.kill();
-    await outputOf(fleet.patina("revoke", "host", nodeOf(lost), "--region", "iad"));
+    await member.client.request("/v1/revocations", { method: "POST", body: { id: `host:iad/${nodeOf(lost)}` } });
     await checkpointAt(member);
     lost.launch();
     await expectFinding(lost, "it was revoked");

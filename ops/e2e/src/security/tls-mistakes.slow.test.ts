@@ -70,12 +70,12 @@ test("an authority whose key is lost can be replaced, and stays trusted only if 
   rmSync(key);
   expect((await issue()).stderr).toMatch(/ca.key is missing[^]*--replace/);
   const [old] = (await shown(crt)).certificates;
-  const { status, stderr } = await tls("ca", ca, "--cluster", "ams", "--replace");
+  const { status, stderr } = await tls("ca", ca, "--region", "ams", "--replace");
   expect([status, stderr.includes("trusts the old CA too")]).toEqual([0, true]);
   expect((await shown(crt)).certificates[1]?.fingerprint).toBe(old?.fingerprint);
   expect((await issue()).status).toBe(0);
   renameSync(crt, `${crt}.lost`);
-  const anew = await tls("ca", ca, "--cluster", "ams", "--replace");
+  const anew = await tls("ca", ca, "--region", "ams", "--replace");
   expect([anew.status, anew.stderr.includes("trusts the old CA too")]).toEqual([0, false]);
   expect((await shown(crt)).certificates).toHaveLength(1);
 });

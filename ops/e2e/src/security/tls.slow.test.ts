@@ -59,23 +59,23 @@ async function whole(): Promise<void> {
 describe("patina tls", () => {
   test("creates an authority once, and replaces it only with --replace, after which members trust both", async () => {
     const dir = join(fleet.dir, "made");
-    await tls("ca", dir, "--cluster", "ams");
+    await tls("ca", dir, "--region", "ams");
     const modes = ["ca.key", "keyring.json", "ca.crt"].map((name) => statSync(join(dir, name)).mode & 0o777);
     expect(modes).toEqual([0o600, 0o600, 0o644]);
     const [first] = await shown(join(dir, "ca.crt"));
     expect(first).toMatchObject({ kind: "authority", cluster: "ams", node: null, expired: false });
-    const again = await runPatina(["tls", "ca", dir, "--cluster", "ams"]);
+    const again = await runPatina(["tls", "ca", dir, "--region", "ams"]);
     expect([again.status, again.stderr.includes("--replace")]).toEqual([6, true]);
-    const foreign = await runPatina(["tls", "ca", dir, "--cluster", "fra", "--replace"]);
+    const foreign = await runPatina(["tls", "ca", dir, "--region", "fra", "--replace"]);
     expect([foreign.status, await shown(join(dir, "ca.crt"))]).toEqual([2, [first]]);
-    await tls("ca", dir, "--cluster", "ams", "--replace");
+    await tls("ca", dir, "--region", "ams", "--replace");
     const [second, old] = await shown(join(dir, "ca.crt"));
     expect([old, second?.fingerprint === old?.fingerprint]).toEqual([first, false]);
   });
 
   test("issues all files of a member, and renews its certificate for the same node", async () => {
     const [dir, out] = [join(fleet.dir, "issuing"), join(fleet.dir, "issued")];
-    await tls("ca", dir, "--cluster", "ams", "--days", "30");
+    await tls("ca", dir, "--region", "ams", "--days", "30");
     await tls("issue", "--ca", dir, "--out", out, "--role", "global", "--days", "7");
     const { cert, key, keyring, ca } = memberPathsIn(out);
     const [member] = await shown(cert);
@@ -106,7 +106,7 @@ describe("patina tls", () => {
 
   test("shows a keyring without its keys, and rotates the key in the right order of steps only", async () => {
     const dir = join(fleet.dir, "rotating");
-    await tls("ca", dir, "--cluster", "ams");
+    await tls("ca", dir, "--region", "ams");
     const ring = join(dir, "keyring.json");
     const uses = async (): Promise<unknown> => JSON.parse(await tls("show", ring, "-o", "json"));
     expect((await runPatina(["tls", "rotate", "use", ring])).status).toBe(2);
@@ -203,7 +203,7 @@ describe("in a running fleet", () => {
     };
     const expires = 'patina_certificate_expires_timestamp_seconds{of="member"}';
     const before = await Promise.all(agents.map(async (each) => metric(each, expires)));
-    await tls("ca", authority, "--cluster", "iad", "--replace");
+    await tls("ca", authority, "--region", "iad", "--replace");
     spread();
     await until("the routers trust both authorities", () =>
       routers.every((it) => it.log().includes("authorities were replaced")),

@@ -80,7 +80,7 @@ test("revoking a person shows her tokens, and keeps the chosen ones, also throug
   await outputOf(fleet.patina("region", "rollback", ...IAD, "--to", before));
   await untilAccepted(tokens, [true, true, false]);
   expect(await listed()).toEqual(kept);
-  for (const id of [scheduler, drainer]) await outputOf(fleet.patina("token", "revoke", id, ...IAD));
+  for (const id of [scheduler, drainer]) await outputOf(fleet.patina("revoke", "token", id, ...IAD));
 });
 
 test("an extension on one side of a cut does not revive a token that the other side has revoked", async () => {
@@ -139,7 +139,7 @@ test("credentials in use warn before their end, and last longer once they are ex
   await untilAccepted(tokens, [true, true, false]);
   const host = fleet.blankHost("iad");
   await outputOf(enrol(host, first, joining));
-  await outputOf(fleet.patina("token", "revoke", idOf(joining), ...IAD));
+  await outputOf(fleet.patina("revoke", "token", idOf(joining), ...IAD));
   expect((await extend(joining, "400d")).status).toBe(3);
   expect((await enrol(fleet.blankHost("iad"), first, joining)).stderr).toContain("was revoked");
 });

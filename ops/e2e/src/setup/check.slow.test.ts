@@ -52,7 +52,7 @@ async function check(
   await change(config);
   const file = join(dir, "agent.toml");
   writeFileSync(file, stringify(config));
-  const { status, stdout, stderr } = await runPatina(["check", file, "-o", "json"], fleet.host("iad-2").env);
+  const { status, stdout, stderr } = await runPatina(["config", "check", file, "-o", "json"], fleet.host("iad-2").env);
   expect(stderr).toBe("");
   const { findings } = JSON.parse(stdout) as Report;
   return {
@@ -63,7 +63,7 @@ async function check(
 
 test("a good configuration has no problems, and a missing file is one", async () => {
   expect(await check(() => undefined)).toEqual({ status: 0, problems: [] });
-  expect((await runPatina(["check", join(home, "none.toml")])).status).toBe(78);
+  expect((await runPatina(["config", "check", join(home, "none.toml")])).status).toBe(78);
 });
 
 const BROKEN: readonly (readonly [string, (config: Config) => void | Promise<void>, RegExp])[] = [

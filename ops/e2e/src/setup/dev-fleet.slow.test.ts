@@ -265,7 +265,7 @@ describe("restoring a region from a checkpoint", () => {
     expect([status, stdout]).toEqual([0, expect.stringMatching(/^iad .* objects\nfra .* objects\n/)]);
     await new PatinaClient(fleet.file.control).request("/clusters/iad/stop", { method: "POST" });
     for (const { node_dir: nodeDir } of agents("iad")) rmSync(nodeDir, { recursive: true });
-    const restored = await fleet.patina("region", "restore", "iad", "--from", "latest", "-o", "json");
+    const restored = await fleet.patina("region", "restore", "--region", "iad", "--from", "latest", "-o", "json");
     expect(restored.stderr).not.toContain("internal");
     expect(restored.status).toBe(0);
     const { generation } = JSON.parse(restored.stdout) as { generation: number };
@@ -278,10 +278,20 @@ describe("restoring a region from a checkpoint", () => {
   });
 
   test("replaces existing data only with `--replace`, and keeps the old data", async () => {
-    const refused = await fleet.patina("region", "restore", "iad", "--from", "latest");
+    const refused = await fleet.patina("region", "restore", "--region", "iad", "--from", "latest");
     expect(refused.status).toBe(6);
     expect(refused.stderr).toContain("data-dir-not-empty");
-    const replaced = await fleet.patina("region", "restore", "iad", "--from", "latest", "--replace", "-o", "json");
+    const replaced = await fleet.patina(
+      "region",
+      "restore",
+      "--region",
+      "iad",
+      "--from",
+      "latest",
+      "--replace",
+      "-o",
+      "json",
+    );
     expect(replaced.status).toBe(0);
     const { generation, agents: list } = JSON.parse(replaced.stdout) as {
       generation: number;
@@ -301,7 +311,7 @@ describe("restoring a region from a checkpoint", () => {
     expect((await patina("checkpoint", "create", "--region", "syd")).status).toBe(0);
     rmSync(join(dir, "fleet/checkpoints/v1/syd/img"), { recursive: true });
     expect((await patina("checkpoint", "verify", "latest", "--region", "syd")).status).toBe(7);
-    const restore = await patina("region", "restore", "syd", "--from", "latest", "--replace");
+    const restore = await patina("region", "restore", "--region", "syd", "--from", "latest", "--replace");
     expect(restore.status).toBe(7);
     expect(restore.stderr).toContain("checkpoint-damaged");
 

@@ -60,7 +60,7 @@ test(
       await site.eventually(["verify", "--all"]);
     };
     for (const cluster of fleet.clusters) {
-      await site.patina("tls", "ca", cluster, "--cluster", cluster);
+      await site.patina("tls", "ca", cluster, "--region", cluster);
       await site.patina(
         "tls",
         "client",

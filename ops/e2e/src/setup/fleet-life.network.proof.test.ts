@@ -22,12 +22,12 @@ test(
   async () => {
     site = await AsPrinted.start({ global: 3, iad: 3, fra: 3, syd: 1 });
     for (const router of site.fleet.hosts("global")) router.env = { ...router.env, ...DNS };
-    await site.patina("fleet", "init", "iad", "fra", "--checkpoints", STORE);
+    await site.patina("fleet", "init", "--region", "iad", "fra", "--checkpoints", STORE);
     for (const { cluster, name } of site.fleet.hosts().filter((host) => host.cluster !== "syd"))
-      await site.deliver(await site.patina("fleet", "add", cluster, name, "--address", `${name}.internal`));
+      await site.deliver(await site.patina("fleet", "add", name, "--region", cluster, "--address", `${name}.internal`));
     const identity = join(site.home, "patina-fleet/operator");
     site.env["PATINA_IDENTITY"] = identity;
-    await site.patina("context", "add", "prod", ROUTER);
+    await site.patina("context", "prod", ROUTER);
     await site.eventually(["status"], /(3 of 3[^]*){3}/);
     await expectReadersWork(identity);
     await changeRegions();
@@ -77,8 +77,8 @@ async function replaceKeys(): Promise<void> {
   expect(readFileSync(authority, "utf8")).not.toContain(before);
   await startApp("iad-2", "rotated");
   await site.eventually(["verify", "--all"]);
-  await site.patina("fleet", "rotate", "global");
-  const undelivered = await site.attempt("fleet", "rotate", "global");
+  await site.patina("fleet", "rotate", "--global");
+  const undelivered = await site.attempt("fleet", "rotate", "--global");
   expect(undelivered).toMatchObject({ status: 4, stderr: expect.stringContaining("fra-2") });
 }
 

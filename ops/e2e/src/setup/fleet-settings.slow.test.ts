@@ -37,8 +37,13 @@ const patina = async (line: string, ...more: string[]): Promise<CommandResult> =
   runPatina([...line.split(" "), ...more], { PATINA_FLEET_DIR: join(dir, "fleet"), SECRET });
 
 async function add(cluster: string, name: string, address = "127.0.0.1"): Promise<{ config: string }> {
-  await outputOf(patina(`fleet add ${cluster} ${name} --address ${address} --out`, join(dir, name)));
+  await outputOf(patina(`fleet add ${name} --region ${cluster} --address ${address} --out`, join(dir, name)));
   return JSON.parse(read(name)) as { config: string };
+}
+
+/** The first run of `patina region retire`, without the running router that the command needs. */
+function retire(region: string): void {
+  new FleetDir(join(dir, "fleet")).retire(region);
 }
 
 async function expectRefused(line: string, text: string): Promise<void> {
@@ -46,9 +51,9 @@ async function expectRefused(line: string, text: string): Promise<void> {
 }
 
 test("a fleet is standalone until its first router, which shares the worker's host", async () => {
-  await outputOf(patina("fleet init iad --standalone"));
+  await outputOf(patina("fleet init --region iad --standalone"));
   expect((await add("iad", "worker")).config).toContain("standalone = true");
-  await expectRefused("region add fra", "Add routers first");
+  await expectRefused("region add --region fra", "Add routers first");
   expect(existsSync(join(dir, "fleet/authorities/fra"))).toBe(false);
 
   const { config } = await add("global", "router");
@@ -56,21 +61,21 @@ test("a fleet is standalone until its first router, which shares the worker's ho
     expect(config).toContain(line);
   const worker = await add("iad", "worker");
   expect(worker.config).toContain('[global]\napis = [ "https://127.0.0.1:8081" ]\n\n');
-  // Version 0.4.0 refuses any other key.
   expect(Object.keys(worker)).toEqual(["patina", "cluster", "name", "config", "files", "removed"]);
-  await expectRefused("fleet add global second --address 127.0.0.1", "router has the address");
+  await expectRefused("fleet add second --global --address 127.0.0.1", "router has the address");
   await expectRefused("fleet init --standalone", "has routers");
   await add("global", "alone", "127.0.0.2");
-  await expectRefused("fleet add iad late --address 127.0.0.2", "if the worker is added first");
+  await expectRefused("fleet add late --region iad --address 127.0.0.2", "if the worker is added first");
 
-  await outputOf(patina("region forget iad --out", dir));
+  retire("iad");
+  await outputOf(patina("fleet renew --global --out", dir));
   expect(read("global/router.machine")).not.toContain("existing_regions");
-  await outputOf(patina("region add iad fra"));
+  await outputOf(patina("region add --region iad fra"));
   expect(await outputOf(patina("fleet list"))).toMatch(/router +https:\S+:8081[^]*worker +https:\S+:8080/);
 });
 
 test("a host keeps its chosen ports, and the other hosts' bundles name them", async () => {
-  await outputOf(patina("fleet init iad --dns 8600"));
+  await outputOf(patina("fleet init --region iad --dns 8600"));
   await add("global", "router", "127.0.0.2 --api-port 9081");
   await add("iad", "first", "127.0.0.1 --api-port 9080 --gossip-port 9946");
   const { config } = await add("iad", "first");
@@ -85,12 +90,15 @@ test("a host keeps its chosen ports, and the other hosts' bundles name them", as
     expect(other.config).toContain(line);
   expect(await outputOf(patina("fleet list"))).toMatch(/first +https:\S+:9080 +9946/);
 
-  await outputOf(patina("region forget iad --out", dir));
-  await outputOf(patina("region add iad"));
-  const moved = await patina("fleet add iad first --address 127.0.0.1 --api-port 8080 --out", join(dir, "first"));
+  retire("iad");
+  await outputOf(patina("region add --region iad"));
+  const moved = await patina(
+    "fleet add first --region iad --address 127.0.0.1 --api-port 8080 --out",
+    join(dir, "first"),
+  );
   expect(moved.stderr).toContain("patina fleet renew --ssh");
   expect(moved.stderr).toContain("look for first on port 8080 of 127.0.0.1");
-  const repeated = await patina("fleet add iad first --address 127.0.0.1 --out", join(dir, "first"));
+  const repeated = await patina("fleet add first --region iad --address 127.0.0.1 --out", join(dir, "first"));
   expect(repeated.stderr).not.toContain("look for first");
   expect(new FleetDir(join(dir, "fleet")).read().machines.map(({ ports }) => ports)).toEqual([
     { api: 9081 },
@@ -100,14 +108,14 @@ test("a host keeps its chosen ports, and the other hosts' bundles name them", as
 });
 
 test("two listeners of a host cannot get one port", async () => {
-  await outputOf(patina("fleet init iad --dns 8600"));
+  await outputOf(patina("fleet init --region iad --dns 8600"));
   await add("iad", "worker", "127.0.0.1 --api-port 8081");
   const before = read("fleet/fleet.json");
-  const again = "fleet add iad worker --address 127.0.0.1";
+  const again = "fleet add worker --region iad --address 127.0.0.1";
   await expectRefused(`${again} --api-port 7946`, "the gossip of worker would both use port 7946");
   await expectRefused(`${again} --gossip-port 8600`, "DNS would both use port 8600");
   for (const port of ["443", "65536", "80.5"]) await expectRefused(`${again} --api-port ${port}`, "1024 to 65535");
-  await expectRefused("fleet add global router --address 127.0.0.1", "the API of router would both use port 8081");
+  await expectRefused("fleet add router --global --address 127.0.0.1", "the API of router would both use port 8081");
   await expectRefused("join worker --api-port 9080", "cannot be combined");
   expect(read("fleet/fleet.json")).toBe(before);
   await add("iad", "worker", "127.0.0.1 --api-port 9080");
@@ -115,8 +123,8 @@ test("two listeners of a host cannot get one port", async () => {
 });
 
 test("a host cannot take the port of its registrar's Consul API", async () => {
-  const again = "fleet add iad worker --address 127.0.0.1 --api-port";
-  await outputOf(patina("fleet init iad --register", "--consul --docker"));
+  const again = "fleet add worker --region iad --address 127.0.0.1 --api-port";
+  await outputOf(patina("fleet init --region iad --register", "--consul --docker"));
   await expectRefused(`${again} 8500`, "the registrar's Consul API would both use port 8500");
   await outputOf(patina("fleet init --register", "--consul-catalog http://127.0.0.1:8500 --consul 127.0.0.1:8501"));
   await expectRefused(`${again} 8501`, "the registrar's Consul API would both use port 8501");
@@ -125,7 +133,7 @@ test("a host cannot take the port of its registrar's Consul API", async () => {
 });
 
 test("the command says when new flags drop some of the registrars' former ones", async () => {
-  await outputOf(patina("fleet init iad --register --docker"));
+  await outputOf(patina("fleet init --region iad --register --docker"));
   expect((await patina("fleet init --register", "--docker --consul")).stderr).not.toContain("flags were");
   const { stderr } = await patina("fleet init --register --consul");
   expect(stderr).toContain("flags were '--docker --consul', and are now '--consul'");
@@ -133,7 +141,7 @@ test("the command says when new flags drop some of the registrars' former ones",
 
 test("the last release reads a fleet directory with chosen ports", needsRelease(LAST_RELEASE), async () => {
   const list = [patinaIn(buildRelease(LAST_RELEASE)), "fleet", "list", "--dir", join(dir, "fleet")];
-  await outputOf(patina("fleet init iad"));
+  await outputOf(patina("fleet init --region iad"));
   for (const port of [9080, 8080]) {
     await add("iad", "worker", `127.0.0.1 --api-port ${port}`);
     expect(await outputOf(runCommand(process.execPath, list))).toContain(`:${port}`);
@@ -141,10 +149,10 @@ test("the last release reads a fleet directory with chosen ports", needsRelease(
 });
 
 test("a second region is refused after the only router was removed again", async () => {
-  await outputOf(patina("fleet init iad --standalone"));
+  await outputOf(patina("fleet init --region iad --standalone"));
   await add("global", "router");
-  expect((await patina("fleet remove global router --keep-valid")).stderr).toContain("no routers now");
-  await expectRefused("region add fra", "needs routers");
+  expect((await patina("workers remove router --global --revoke")).stderr).toContain("no routers now");
+  await expectRefused("region add --region fra", "needs routers");
 });
 
 test("a host gets the fleet's settings, and keeps its own", async () => {
@@ -152,7 +160,7 @@ test("a host gets the fleet's settings, and keeps its own", async () => {
   const variables = (): unknown => readEnvironmentFile(readFileSync(env), env).variables;
   const joinHost = async (...more: string[]): Promise<CommandResult> =>
     patina("join --no-start", join(dir, "worker"), "--etc", join(dir, "etc"), "--data", join(dir, "data"), ...more);
-  await outputOf(patina("fleet init iad --dns 127.0.0.1:8600 --env SECRET --register --docker"));
+  await outputOf(patina("fleet init --region iad --dns 127.0.0.1:8600 --env SECRET --register --docker"));
   await add("iad", "worker");
   await outputOf(joinHost());
   expect(variables()).toEqual({ SECRET });
@@ -171,20 +179,20 @@ test("a host gets the fleet's settings, and keeps its own", async () => {
 });
 
 test("bad settings create no fleet", async () => {
-  await expectRefused("fleet init iad fra --standalone", "exactly one region");
-  await expectRefused("fleet init iad --dns 70000", "must be a port");
-  await expectRefused("fleet init iad --dns 8081", "need that port");
-  await expectRefused("fleet init iad --env NOT_SET_ANYWHERE", "unset or empty");
-  await expectRefused("fleet init iad --env SECRET=value", "names of variables");
-  await expectRefused("fleet init iad --register --services=services", "absolute path");
-  await expectRefused("fleet init iad --register --dokcer", "unknown option");
+  await expectRefused("fleet init --region iad fra --standalone", "exactly one region");
+  await expectRefused("fleet init --region iad --dns 70000", "must be a port");
+  await expectRefused("fleet init --region iad --dns 8081", "need that port");
+  await expectRefused("fleet init --region iad --env NOT_SET_ANYWHERE", "unset or empty");
+  await expectRefused("fleet init --region iad --env SECRET=value", "names of variables");
+  await expectRefused("fleet init --region iad --register --services=services", "absolute path");
+  await expectRefused("fleet init --region iad --register --dokcer", "unknown option");
   expect(existsSync(join(dir, "fleet"))).toBe(false);
 });
 
 test("a key flag alone updates an existing fleet, or says why it does not", async () => {
   const keys = new FleetDir(join(dir, "fleet")).keys;
   await expectRefused("fleet init --encrypt", "the region is missing");
-  await outputOf(patina("fleet init iad"));
+  await outputOf(patina("fleet init --region iad"));
   await expectRefused("fleet init --encrypt", "a key needs a store");
   await outputOf(patina(`fleet init --checkpoints file://${dir}/store`));
   await outputOf(patina("fleet init --sign"));
@@ -203,7 +211,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", asyn
 
 test("setting a store prints the command that tests it", async () => {
   const store = `file://${dir}/store`;
-  for (const command of ["fleet init iad", "fleet init"])
+  for (const command of ["fleet init --region iad", "fleet init"])
     expect((await patina(command, "--checkpoints", store)).stderr).toContain(`patina checkpoint doctor '${store}'`);
   expect((await patina("fleet init --dns 8600")).stderr).not.toContain("checkpoint doctor");
 });
@@ -240,7 +248,10 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
   const catalog = "http://user:hidden@127.0.0.1:1";
   const flags = "--encrypt --retention short --dns [::1]:53 --env SECRET --location fra=50,-8.6 --register";
   await outputOf(
-    patina(`fleet init iad fra --checkpoints ${store("shared")} ${flags}`, `--consul-catalog ${catalog} --consul`),
+    patina(
+      `fleet init --region iad fra --checkpoints ${store("shared")} ${flags}`,
+      `--consul-catalog ${catalog} --consul`,
+    ),
   );
   writeFileSync(join(dir, "fra.env"), "AWS_ACCESS_KEY_ID=hidden\nAWS_SECRET_ACCESS_KEY=hidden\n");
   await outputOf(patina(`fleet set-store ${store("fra")} --region fra --credentials`, join(dir, "fra.env")));

@@ -17,12 +17,12 @@ test("it starts the agent again for a rollback, and stops it on a signal", optio
   const checkpoint = await checkpointOf(fleet);
   await host.stop();
   host.configure({}); // A changed configuration stays, with the ports of this fleet.
-  await outputOf(fleet.patina("fleet", "add", "iad", host.name, "--address", host.address, "--out", file));
+  await outputOf(fleet.patina("fleet", "add", host.name, "--region", "iad", "--address", host.address, "--out", file));
   const args = [PATINA, "join", file, "--etc", host.etc, "--data", host.disk];
   const command = startProgram(process.execPath, args, host.env);
   onTestFinished(async () => command.stop());
   await until("the agent answers", async () => succeeds(generationAt(host)), 60_000);
-  await outputOf(fleet.patina("region", "rollback", "iad", "--to", checkpoint));
+  await outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint));
   expect(await generationAt(host)).toBe(2);
   await command.stop("SIGTERM");
   expect(await command.ended).toMatchObject({ status: 0 });

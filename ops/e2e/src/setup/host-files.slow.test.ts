@@ -18,12 +18,12 @@ const places = ["--etc", join(dir, "etc"), "--data", join(dir, "data"), "--no-st
 const file = join(dir, "a.machine");
 
 test("a host gets its files, keeps its node, and its configuration is replaced until somebody changes it", async () => {
-  expect((await patina("fleet", "init", "iad")).status).toBe(0);
-  expect((await patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--out", join(dir, "g"))).status).toBe(
-    0,
-  );
+  expect((await patina("fleet", "init", "--region", "iad")).status).toBe(0);
+  expect(
+    (await patina("fleet", "add", "g", "--global", "--address", "127.0.0.2", "--out", join(dir, "g"))).status,
+  ).toBe(0);
   const add = async (): Promise<number> =>
-    (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
+    (await patina("fleet", "add", "a", "--region", "iad", "--address", "127.0.0.1", "--out", file)).status;
   expect(await add()).toBe(0);
   expect(statSync(file).mode & 0o077).toBe(0);
   const first = await patina("join", file, ...places, "--register", "--docker  --consul");
@@ -33,33 +33,33 @@ test("a host gets its files, keeps its node, and its configuration is replaced u
   expect(existsSync(join(dir, "etc/tls/routers/global.crt"))).toBe(true);
   const certificate = readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8");
 
-  expect((await patina("fleet", "add", "global", "h", "--address", "127.0.0.3", "--out", join(dir, "h"))).status).toBe(
-    0,
-  );
+  expect(
+    (await patina("fleet", "add", "h", "--global", "--address", "127.0.0.3", "--out", join(dir, "h"))).status,
+  ).toBe(0);
   expect(await add()).toBe(0);
   expect((await patina("join", file, ...places)).status).toBe(0);
   expect(readFileSync(config, "utf8")).toContain("127.0.0.3");
   expect(readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8")).toBe(certificate);
 
   appendFileSync(config, '[log]\nlevel = "debug"\n');
-  expect((await patina("fleet", "remove", "global", "h", "--keep-valid")).status).toBe(0);
+  await outputOf(patina("fleet", "add", "i", "--global", "--address", "127.0.0.4", "--out", join(dir, "i")));
   expect(await add()).toBe(0);
   const last = await patina("join", file, ...places);
   expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
   expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
+  expect(readFileSync(config, "utf8")).not.toContain("127.0.0.4");
   expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe('REGISTER_FLAGS="--docker --consul"\n');
 });
 
 test("mistakes are named, and change nothing", async () => {
   const before = readFileSync(join(fleet, "fleet.json"), "utf8");
   const cases: readonly (readonly [readonly string[], number, string])[] = [
-    [["fleet", "init", "IAD"], 2, "lower-case"],
-    [["fleet", "init", "global"], 2, "cannot be a region's name"],
-    [["fleet", "add", "fra", "x", "--address", "127.0.0.9"], 3, "patina region add --region fra"],
-    [["fleet", "add", "iad", "x", "--address", "127.0.0.1"], 2, "has the address"],
-    [["fleet", "add", "iad", "x", "--address", "http://a:1"], 2, "without a port"],
-    [["fleet", "add", "iad", "a/b", "--address", "127.0.0.9"], 2, "letters, digits"],
-    [["fleet", "remove", "iad", "nobody"], 3, "no host nobody"],
+    [["fleet", "init", "--region", "IAD"], 2, "lower-case"],
+    [["fleet", "init", "--region", "global"], 2, "cannot be a region's name"],
+    [["fleet", "add", "x", "--region", "fra", "--address", "127.0.0.9"], 3, "patina region add --region fra"],
+    [["fleet", "add", "x", "--region", "iad", "--address", "127.0.0.1"], 2, "has the address"],
+    [["fleet", "add", "x", "--region", "iad", "--address", "http://a:1"], 2, "without a port"],
+    [["fleet", "add", "a/b", "--region", "iad", "--address", "127.0.0.9"], 2, "letters, digits"],
     [["fleet", "list", "--dir", join(dir, "none")], 5, "patina fleet init"],
     [["join", file, ...places, "--register", "--dokcer"], 2, "unknown option '--dokcer'"],
     [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a router has no services"],
@@ -78,9 +78,9 @@ test("local settings and the unit's environment count, and survive a join", asyn
   const router = join(dir, "router.machine");
   const joinRouter = async (): Promise<CommandResult> =>
     patina("join", router, "--etc", etc, "--data", join(dir, "own-data"), "--no-start");
-  await outputOf(patina("fleet", "init", "iad", ...own));
+  await outputOf(patina("fleet", "init", "--region", "iad", ...own));
   await outputOf(
-    patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--days", "3000", "--out", router, ...own),
+    patina("fleet", "add", "g", "--global", "--address", "127.0.0.2", "--days", "3000", "--out", router, ...own),
   );
   await outputOf(joinRouter());
   const { validTo } = new X509Certificate(readFileSync(join(etc, "tls/global/member.crt")));
@@ -132,7 +132,7 @@ test("a worker gets its drain, which no join restarts, and a registrar if it has
   expect(unitsOf("global", { isNew: false, registrar: "none" })).toHaveLength(1);
 });
 
-test("a region is added to a fleet that exists, and is forgotten again", async () => {
+test("a region is added to a fleet that exists", async () => {
   const own = ["--dir", join(dir, "growing")];
   const regions = (): unknown =>
     (JSON.parse(readFileSync(join(dir, "growing/fleet.json"), "utf8")) as { regions: unknown }).regions;
@@ -140,8 +140,4 @@ test("a region is added to a fleet that exists, and is forgotten again", async (
   await outputOf(patina("fleet", "init", "--region", "iad", "--region", "fra", ...own));
   await outputOf(patina("region", "add", "--region", "syd", ...own));
   expect(regions()).toEqual(["iad", "fra", "syd"]);
-  expect((await patina("region", "forget", "iad", "--region", "syd", ...own)).status).toBe(2);
-  await outputOf(patina("region", "forget", "--region", "syd", ...own));
-  await outputOf(patina("fleet", "retire", "fra", ...own));
-  expect(regions()).toEqual(["iad"]);
 });

@@ -59,7 +59,7 @@ async function createBundle(env: Record<string, string> = {}): Promise<void> {
 
 /** Another number of days gives the host a new certificate. */
 async function renew(days: number, address = host.address): Promise<void> {
-  await host.run(`patina fleet add iad iad-1 --address ${address} --days ${100 + days}`);
+  await host.run(`patina fleet add iad-1 --region iad --address ${address} --days ${100 + days}`);
 }
 
 async function expectDelivered(): Promise<void> {
@@ -110,7 +110,7 @@ describe("a worker", OPTIONS, () => {
       "curl -fsS --retry 120 --retry-delay 1 --retry-all-errors http://127.0.0.1:9000/minio/health/cluster",
     );
     await host.run(
-      "patina fleet init iad --standalone --encrypt --checkpoints 's3://bucket/p?region=us-east-1&endpoint=http://127.0.0.1:9000'",
+      "patina fleet init --region iad --standalone --encrypt --checkpoints 's3://bucket/p?region=us-east-1&endpoint=http://127.0.0.1:9000'",
       { env: KEYS },
     );
   }, OPTIONS.timeout);

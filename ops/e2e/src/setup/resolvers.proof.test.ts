@@ -22,8 +22,8 @@ async function workerWith(resolver: string): Promise<SystemdHost> {
   await host.run(String.raw`printf 'Address=10.0.0.3/24\nDNS=${UPSTREAM}\n' >>/etc/systemd/network/10-host0.network
     networkctl reload
     apt-get install --yes ${resolver}
-    patina fleet init iad --standalone
-    patina fleet add iad iad-1 --address ${host.address}
+    patina fleet init --region iad --standalone
+    patina fleet add iad-1 --region iad --address ${host.address}
     patina join iad-1.machine
     patina exec --fleet patina-fleet --region iad "INSERT INTO machines (id, app, state, address) VALUES ('m', 'hello', 'started', '10.0.0.7:80')"
     mkdir -p image/bin && cp /bin/busybox image/bin/nslookup

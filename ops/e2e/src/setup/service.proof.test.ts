@@ -19,8 +19,8 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     hosts = await SystemdHosts.start(["iad-1"]);
     host = hosts.host("iad-1");
     await host.run(`mkdir /srv/services && echo 'name = "web"' >/srv/services/web.toml
-      patina fleet init iad
-      patina fleet add iad iad-1 --address ${host.address}
+      patina fleet init --region iad
+      patina fleet add iad-1 --region iad --address ${host.address}
       patina join iad-1.machine --register '--services /srv/services'`);
   }, LONG_MS);
   afterAll(async () => hosts?.stop());

@@ -40,7 +40,7 @@ test("a region that has lost its disks is restored from its checkpoint", LINUX, 
   const { digest } = await fleet.host("iad-1").digest();
   await patina("checkpoint", "create", "--region", "iad");
   await fleet.loseDisks("iad");
-  expect(await patina("region", "restore", "iad", "--from", "latest")).toContain("generation 2");
+  expect(await patina("region", "restore", "--region", "iad", "--from", "latest")).toContain("generation 2");
   await fleet.startAgents("iad");
   await patina("verify", "--all", "--within", "30");
   expect((await fleet.host("iad-2").digest()).digest).toBe(digest);

@@ -30,11 +30,11 @@ async function expectRefused(added: string, reason: string, edit = (config: stri
 }
 
 test("the file of another worker", async () => {
-  await expectRefused("iad iad-2 --address localhost", "which is running");
+  await expectRefused("iad-2 --region iad --address localhost", "which is running");
 });
 
 test("a router that was added under another spelling of the worker's address", async () => {
-  await expectRefused("global router --address 127.0.0.1", "exactly the same --address", (config) =>
+  await expectRefused("router --global --address 127.0.0.1", "exactly the same --address", (config) =>
     config.replace("0.0.0.0:7946", host.gossip),
   );
 });

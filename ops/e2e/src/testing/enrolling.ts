@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type CommandResult, type Fleet, type Host, outputOf } from "@patina/testkit";
 
 export async function joinToken(fleet: Fleet, ...flags: readonly string[]): Promise<{ token: string }> {
-  const printed = await outputOf(fleet.patina("fleet", "token", "iad", "--output", "json", ...flags));
+  const printed = await outputOf(fleet.patina("fleet", "token", "--region", "iad", "--output", "json", ...flags));
   return JSON.parse(printed) as { token: string };
 }
 

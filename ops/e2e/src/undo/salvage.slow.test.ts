@@ -80,10 +80,10 @@ describe("salvaged rows", () => {
     const { nodeDir } = fleet.host("iad-2");
     write(nodeDir, "state.abandoned-3.ndjson", line("c9", 1));
     const discarded = await checkpointOf(fleet);
-    await outputOf(fleet.patina("region", "rollback", "iad", "--to", id));
-    expect((await fleet.patina("region", "rollback", "iad", "--to", discarded, "--dry-run")).stderr).toMatch(
-      /revert at least .*3 rows in machines/,
-    );
+    await outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", id));
+    expect(
+      (await fleet.patina("region", "rollback", "--region", "iad", "--to", discarded, "--dry-run")).stderr,
+    ).toMatch(/revert at least .*3 rows in machines/);
     await Promise.all([put(2, "c5", 7), put(2, "c6", 7)]);
     await drop(2, "c6");
 

@@ -25,6 +25,7 @@ beforeAll(async () => {
   undoing = [
     "region",
     "undo",
+    "--region",
     "iad",
     "--to",
     new Date(fleet.nowMs()).toISOString(),

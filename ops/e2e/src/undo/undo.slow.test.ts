@@ -37,7 +37,8 @@ const put = async (n: number, app: string, id: string, cpus = 1) =>
 const drop = async (n: number, id: string) => exec(n, `DELETE FROM machines WHERE id = '${id}'`);
 const machines = async (app: string) =>
   agreedRows(fleet, `SELECT id, worker, cpus FROM machines WHERE app = '${app}' ORDER BY id`);
-const run = async (to: string, ...flags: string[]) => fleet.patina("region", "undo", "iad", "--to", to, ...flags);
+const run = async (to: string, ...flags: string[]) =>
+  fleet.patina("region", "undo", "--region", "iad", "--to", to, ...flags);
 const undo = async (to: string, ...flags: string[]) => outcomesOf(await run(to, "-o", "json", ...flags));
 
 describe("an undo", () => {
@@ -184,7 +185,7 @@ describe("an undo", () => {
     const id = await checkpointOf(fleet);
     await put(2, "t", "t1");
     const [read, write] = [await fleet.token("iad", "read"), await fleet.token("iad", "write")];
-    const args = ["region", "undo", "iad", "--to", id, "--addr", fleet.host("iad-1").api, "-o", "json"];
+    const args = ["region", "undo", "--region", "iad", "--to", id, "--addr", fleet.host("iad-1").api, "-o", "json"];
     expect((await startPatina(fleet, [...args, "--yes"], read).ended).stderr).toMatch(/right[^]*Nothing was changed/);
     expect(outcomesOf(await startPatina(fleet, [...args, "--yes"], write).ended)).toEqual({ status: 0, delete: 1 });
     expect(outcomesOf(await startPatina(fleet, args, read).ended)).toEqual({ status: 0 });

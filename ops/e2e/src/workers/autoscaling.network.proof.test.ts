@@ -32,7 +32,7 @@ async function start(hosts: Readonly<Record<string, number>>, release?: string):
   });
   onTestFinished(async () => fleet.stop());
   await fleet.machines.spread("web", fleet.workers.length, fleet.workers);
-  await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+  await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
   return fleet;
 }
 

@@ -12,7 +12,7 @@ async function valueAt({ client }: Host, sql: string): Promise<unknown> {
 test("a row that was handed to a host behind a cut outlasts the drop of that host's namesake", async () =>
   Fleet.with({ hosts: { global: 1, iad: 3 }, machines: 0, daysAgo: 30 }, async (fleet) => {
     const [elder, giver, far] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
-    await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+    await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
     await fleet.machines.start([{ app: "web", id: "handed", worker: giver }]);
     await fleet.untilEqual("iad");
     await fleet.cutOff([elder, giver]);

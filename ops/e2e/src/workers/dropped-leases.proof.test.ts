@@ -9,7 +9,7 @@ test(
   async () =>
     Fleet.with({ hosts: { global: 1, iad: 3 }, machines: 0, daysAgo: 30 }, async (fleet) => {
       const [peer, away] = [fleet.host("iad-1"), fleet.host("iad-3")];
-      await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+      await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
       await renewLease(away, "mine");
       await putMachines(away, ["iad-3/mine/1", "plain"]);
       await fleet.untilEqual("iad");

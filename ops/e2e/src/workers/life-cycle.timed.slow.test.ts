@@ -77,7 +77,7 @@ describe("a worker", () => {
     expect(stderr).toContain("1 app runs nowhere else: lone");
     for (const at of ["global-1", "iad-1", "iad-2", "iad-3"]) expect(await listed("lone", at)).toEqual([]);
     fleet.machines.die(drained);
-    expect(await patina("explain", "lone")).toMatch(/lone-\d+ +\S+ +its worker is drained/);
+    expect(await patina("apps", "explain", "lone")).toMatch(/lone-\d+ +\S+ +its worker is drained/);
     expect(await patina("workers", "list")).toMatch(/iad +iad-2 +running +no: drained +3/);
     // A host that boots ends only its own drain.
     expect(await patina("workers", "resume", "--agent", `unix:${host.socket}`)).toContain(
@@ -85,7 +85,7 @@ describe("a worker", () => {
     );
     await staysRight(["lone"], async () => {
       await host.restart();
-      await patina("region", "rollback", "iad", "--to", before);
+      await patina("region", "rollback", "--region", "iad", "--to", before);
     });
     await patina("workers", "resume", "iad-2");
     fleet.machines.revive(drained);
@@ -130,7 +130,7 @@ describe("a worker", () => {
     const isExplained = async (): Promise<boolean> =>
       /file\/b.*ECONNREFUSED/.test(await host.client.text("/v1/explain/web"));
     await until("the failed check is explained", isExplained, SOON_MS);
-    expect(await patina("explain", "web")).toMatch(/iad-1\/file\/b +.*ECONNREFUSED/);
+    expect(await patina("apps", "explain", "web")).toMatch(/iad-1\/file\/b +.*ECONNREFUSED/);
     const written = async (): Promise<unknown> =>
       (await host.client.query("SELECT _patina_version FROM _patina_rows__patina_registrars")).rows;
     const before = await written();
@@ -193,14 +193,14 @@ describe("a worker", () => {
 });
 
 test("a region is drained only with --force while apps run nowhere else, and its workers then answer with other regions", async () => {
-  const refused = await fleet.patina("region", "drain", "iad");
+  const refused = await fleet.patina("region", "drain", "--region", "iad");
   expect([refused.status, refused.stderr]).toEqual([
     EXIT.usage,
     expect.stringContaining("1 app runs nowhere else: lone"),
   ]);
   expect(await listed("lone")).toHaveLength(1);
   const drained = machinesOn(...fleet.hosts("iad"));
-  const { status, stderr } = await fleet.patina("region", "drain", "iad", "--force", ...WAIT);
+  const { status, stderr } = await fleet.patina("region", "drain", "--region", "iad", "--force", ...WAIT);
   expect([status, stderr]).toEqual([
     EXIT.ok,
     expect.stringMatching(/would stop resolving for clients in iad: .*web.service.consul/),
@@ -210,7 +210,7 @@ test("a region is drained only with --force while apps run nowhere else, and its
   await staysRight(["lone"]);
   const { endpoints } = await fleet.client("iad-1").request<{ endpoints: object[] }>("/v1/apps/web/placement");
   expect(endpoints).toMatchObject([{ region: "fra" }, { region: "fra" }]);
-  await patina("region", "resume", "iad");
+  await patina("region", "resume", "--region", "iad");
   fleet.machines.revive(drained);
   await staysRight(["lone"]);
 });
@@ -258,7 +258,7 @@ test("a removed host stays out after a new one has taken its name, also over a r
   await expectProblem(old, "removed-worker", "a new host has its name");
   await expect(fleet.machines.register(removed)).rejects.toMatchObject({ code: "not-owner" });
   await old.stop();
-  await patina("region", "rollback", "iad", "--to", before);
+  await patina("region", "rollback", "--region", "iad", "--to", before);
   expect((await fleet.client("iad-1").query("SELECT id FROM machines WHERE worker = 'iad-2'")).rows).toEqual([]);
 });
 

@@ -71,7 +71,8 @@ test(
     // The far region is only used once the near one is drained.
     await fleet.delay(fleet.hosts("fra"), 100);
     await serve(fleet.host("fra-1"));
-    const drain = async (): Promise<boolean> => (await fleet.patina("region", "drain", "iad", "--wait")).status === 0;
+    const drain = async (): Promise<boolean> =>
+      (await fleet.patina("region", "drain", "--region", "iad", "--wait")).status === 0;
     await until("the app runs elsewhere, too, so the region is drained", drain, STEP_WITHIN_MS);
     for (const host of fresh) off.add(host);
     await untilUsed(fleet.host("fra-1"));

@@ -25,7 +25,7 @@ test("the machines of a dead worker leave all lists, and no restart brings any b
   await afterwards.untilRight();
   expect(await afterwards.stop()).toMatchObject({ dead: 0 });
 
-  await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+  await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
   await second.start();
   await outputOf(fleet.patina("workers", "drain", "iad-3"));
   const left = async (): Promise<string> =>

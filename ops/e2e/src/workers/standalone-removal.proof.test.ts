@@ -11,7 +11,7 @@ const LONG_ABSENCES = `SELECT count(*) FROM _patina_rows__patina_orders
 test("two standalone hosts do not remove each other during a long partition, or call their lists complete", async () =>
   Fleet.with({ ...THREE_HOSTS, hosts: { iad: 2 }, machines: 4, daysAgo: 30 }, async (fleet) => {
     const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
-    await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+    await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
     await fleet.untilEqual("iad");
     await fleet.cutOff([second]);
 

@@ -20,7 +20,7 @@ let lone: Host;
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 3 }, machines: 9, daysAgo: 30 });
   [first, second, lone] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
-  await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+  await outputOf(fleet.patina("workers", "auto-remove", "--region", "iad", "10m"));
 });
 afterAll(async () => fleet.stop());
 

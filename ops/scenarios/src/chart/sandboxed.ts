@@ -199,7 +199,7 @@ await playInSandbox("the Helm chart", async (dir) => {
   await step("the region loses all volumes, and restores itself from S3", async () => {
     await restore(kubelet);
     await grow(kubernetes, 4);
-    await patina("members", "evict", must(nodes[2], "the node that had enrolled"), "--region", "iad");
+    await patina("workers", "remove", "--keep-rows", must(nodes[2], "the node that had enrolled"), "--region", "iad");
     await patina("verify", "--all", "--within", "60");
     await untilWell();
   });

@@ -18,7 +18,7 @@ export async function restoreRegion({ fleet }: Region): Promise<string> {
   const agents = { regions: { [REGION]: listed(REGION) }, global: listed("global") };
   writeFileSync(file, JSON.stringify({ checkpoints: fleet.checkpoints, ...agents }));
   const said = await outputOf(
-    fleet.patina("region", "restore", REGION, "--from", "latest", "--replace", "--fleet", file),
+    fleet.patina("region", "restore", "--region", REGION, "--from", "latest", "--replace", "--fleet", file),
   );
   return said.split("\n")[0] ?? "";
 }

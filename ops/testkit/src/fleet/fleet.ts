@@ -274,7 +274,7 @@ export class Fleet {
     for (const agent of host.agents) await this.#provisioning.remove(agent);
   }
 
-  /** The same, but the fleet's directory keeps the host until the caller runs `patina fleet remove`. */
+  /** The same, but the fleet's directory keeps the host until the caller runs `patina workers remove --revoke`. */
   async discard(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
     for (const agent of host.agents) this.#hosts.delete(agent);
     if (how === "stop") await Promise.all(host.agents.map(async (agent) => agent.stop()));

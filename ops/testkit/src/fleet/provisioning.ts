@@ -1,5 +1,5 @@
 /** Sets hosts up with the commands of `ops/guide/operate/install.md`: `patina fleet init`, `patina fleet add` and `patina join`. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import type { FleetNetwork } from "../fleet-network.ts";
@@ -23,6 +23,13 @@ interface Bundle {
   readonly variables?: Readonly<Record<string, string>>;
 }
 
+/** The fields of a host in `fleet.json` that the kit uses. */
+interface ListedHost {
+  readonly cluster: string;
+  readonly name: string;
+  readonly address: string;
+}
+
 export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
@@ -39,7 +46,8 @@ export class Provisioning {
   }
 
   async init(regions: readonly string[], checkpoints: string, flags: readonly string[] = []): Promise<void> {
-    await this.#fleet("init", ...regions, "--checkpoints", checkpoints, ...regions.flatMap(locationFlags), ...flags);
+    const regionFlags = regions.flatMap((region) => ["--region", region, ...locationFlags(region)]);
+    await this.#fleet("init", ...regionFlags, "--checkpoints", checkpoints, ...flags);
   }
 
   async addRegion(region: string): Promise<void> {
@@ -59,7 +67,7 @@ export class Provisioning {
   /** Leaves the start to the caller, as `patina join` leaves it to systemd. */
   async join(host: Host, settings: Settings): Promise<void> {
     const file = join(this.dir, `${host.name}.machine`);
-    await this.#fleet("add", host.cluster, host.name, "--address", host.address, "--out", file);
+    await this.#fleet("add", ...hostArguments(host), "--out", file);
     this.#listed.set(host, settings);
     await this.#install(host, file);
   }
@@ -79,18 +87,12 @@ export class Provisioning {
   async addSigner(host: Host): Promise<string> {
     this.listApis(); // A signer tells hosts the URLs of signers and routers.
     const file = join(this.dir, `${host.name}.machine`);
-    return this.#fleet("add", host.cluster, host.name, "--address", host.address, "--signer", "--out", file);
+    return this.#fleet("add", ...hostArguments(host), "--signer", "--out", file);
   }
 
   /** Writes the hosts' URLs into the fleet's directory, as an operator does who has changed their port. */
   listApis(): void {
-    const path = join(this.dir, "fleet.json");
-    const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: { address: string; cluster: string }[] };
-    const machines = plan.machines.map((machine) => ({
-      ...machine,
-      api: this.#hostAt(machine.address, machine.cluster).api,
-    }));
-    writeFileSync(path, JSON.stringify({ ...plan, machines }));
+    this.#editHosts((hosts) => hosts.map((it) => ({ ...it, api: this.#hostAt(it.address, it.cluster).api })));
   }
 
   /** Joins each host that a `patina fleet` command has printed with its file. */
@@ -114,8 +116,19 @@ export class Provisioning {
     writeFileSync(join(host.etc, `${host.cluster}.local.toml`), text);
   }
 
+  /** Takes the host off the directory's list. No command does that without also revoking and evicting the host. */
   async remove(host: Host): Promise<void> {
-    if (this.#listed.delete(host)) await this.#fleet("remove", host.cluster, host.name, "--keep-valid");
+    if (!this.#listed.delete(host)) return;
+    const isOther = ({ cluster, name }: ListedHost): boolean => cluster !== host.cluster || name !== host.name;
+    await this.#inTurn(async () => this.#editHosts((hosts) => hosts.filter(isOther)));
+  }
+
+  #editHosts(edit: (hosts: readonly ListedHost[]) => readonly ListedHost[]): void {
+    const path = join(this.dir, "fleet.json");
+    const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: ListedHost[] };
+    // A test's command may be reading the file.
+    writeFileSync(`${path}.edited`, JSON.stringify({ ...plan, machines: edit(plan.machines) }));
+    renameSync(`${path}.edited`, path);
   }
 
   #bundlesIn(printed: string): { host: Host; file: string }[] {
@@ -167,9 +180,13 @@ export class Provisioning {
     return this.#patina("fleet", ...args);
   }
 
-  /** These commands rewrite one file, so they run in turn. */
   async #patina(...args: readonly string[]): Promise<string> {
-    const running = this.#lastCommand.then(async () => this.#commands.onWorkstation([...args, "--dir", this.dir]));
+    return this.#inTurn(async () => this.#commands.onWorkstation([...args, "--dir", this.dir]));
+  }
+
+  /** The commands rewrite one file, so they run in turn. */
+  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const running = this.#lastCommand.then(work);
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;
   }
@@ -177,6 +194,10 @@ export class Provisioning {
 
 function readBundle(file: string): Bundle {
   return JSON.parse(readFileSync(file, "utf8")) as Bundle;
+}
+
+function hostArguments({ name, cluster, address }: Host): string[] {
+  return [name, "--region", cluster, "--address", address];
 }
 
 function locationFlags(region: string): string[] {

@@ -122,9 +122,7 @@ export const accessRoutes = declare({
     at: "GET /v1/tokens",
     summary: "Lists the tokens that this cluster accepts, without their secrets.",
     right: "operate",
-    answer: named("Tokens", () =>
-      z.object({ tokens: z.array(token()), join_tokens: z.array(token()).optional() }),
-    ),
+    answer: named("Tokens", () => z.object({ tokens: z.array(token()), join_tokens: z.array(token()).optional() })),
   },
   createToken: {
     at: "POST /v1/tokens",

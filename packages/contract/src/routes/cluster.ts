@@ -44,9 +44,7 @@ export const clusterRoutes = declare({
     at: "GET /livez",
     summary: "Succeeds as long as the agent's process is running.",
     right: "public",
-    answer: named("Liveness", () =>
-      z.object({ status: z.literal("ok"), cluster: z.string() }),
-    ),
+    answer: named("Liveness", () => z.object({ status: z.literal("ok"), cluster: z.string() })),
   },
   getReadiness: {
     at: "GET /readyz",
@@ -62,10 +60,7 @@ export const clusterRoutes = declare({
           .optional()
           .describe("Problems that leave the agent ready, but that an operator has to correct."),
         problems: strings().optional().describe("Those of the warnings that make `patina status` fail."),
-        findings: z
-          .array(reportedFinding())
-          .optional()
-          .describe("The warnings with their names and remedies."),
+        findings: z.array(reportedFinding()).optional().describe("The warnings with their names and remedies."),
         version: z.string().optional().describe("The release that this agent runs."),
         restore: z
           .enum(["downloading", "waiting", "settling"])
@@ -123,8 +118,7 @@ export const clusterRoutes = declare({
           .optional()
           .describe("True if this worker's region is the whole fleet, without routers."),
         checkpoints: z.string().nullable(),
-        checkpoint_keys: strings()
-          .describe("The ids of the keys in this agent's key file for the checkpoint store."),
+        checkpoint_keys: strings().describe("The ids of the keys in this agent's key file for the checkpoint store."),
         // Release 0.7.0 refuses to move a cluster's store if an agent omits this field.
         can_move_alone: z
           .boolean()

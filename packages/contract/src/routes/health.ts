@@ -119,9 +119,7 @@ export const healthRoutes = declare({
           .array(impairedApp())
           .optional()
           .describe(`Up to ${IMPAIRED_APPS_MAX} apps that have failing or unreachable machines.`),
-        localApps: localApps()
-          .optional()
-          .describe("The region's local apps, which no other region can serve."),
+        localApps: localApps().optional().describe("The region's local apps, which no other region can serve."),
       }),
     ),
   },

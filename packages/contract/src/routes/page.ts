@@ -74,9 +74,7 @@ const reportFields = () => {
     events: z
       .array(event())
       .optional()
-      .describe(
-        "The latest events. They are included when the workers are requested, and in the routers' report.",
-      ),
+      .describe("The latest events. They are included when the workers are requested, and in the routers' report."),
   };
 };
 

@@ -68,11 +68,7 @@ export const regionExplanation = named("RegionExplanation", () =>
       .optional()
       .describe("Who reports on the machines whose ids begin with each prefix."),
     app_column: z.string().optional().describe("The column that names the app, if it is the same in all tables."),
-    started_state: z
-      .string()
-      .nullable()
-      .optional()
-      .describe("The state that receives traffic; null if any does."),
+    started_state: z.string().nullable().optional().describe("The state that receives traffic; null if any does."),
     // The timestamp of the latest change to the app's rows.
     high_water: stamp(),
     // The class that the region has published to the index.

@@ -23,10 +23,7 @@ export const reportedFinding = named("Finding", () =>
 );
 
 export const waitingMs = lazy(() =>
-  z
-    .number()
-    .optional()
-    .describe("How long changes have been waiting for a checkpoint, or 0 if all are backed up."),
+  z.number().optional().describe("How long changes have been waiting for a checkpoint, or 0 if all are backed up."),
 );
 
 export const someNames = named("SomeNames", () =>
@@ -137,9 +134,7 @@ export const hurtApps = named("HurtApps", () =>
       "Apps that should be running, but have no healthy machine in any region, or in a region where they are local.",
     ),
     degraded: someApps().describe("Apps that have no healthy machine in some region, but are served by another."),
-    emptied: emptiedApps()
-      .optional()
-      .describe("Apps that have lost their last endpoint in the past 15 minutes."),
+    emptied: emptiedApps().optional().describe("Apps that have lost their last endpoint in the past 15 minutes."),
     mostlyFailing: mostlyFailingApps()
       .optional()
       .describe("Apps that a region still serves, although half or more of their machines there are failing."),

@@ -22,7 +22,7 @@ import { counted, note, print, renderTable } from "../../output.ts";
 import { addExplain } from "./explain.ts";
 import { addHistory } from "./history.ts";
 import { addLocal } from "./local.ts";
-import { resolveApp, watchApp } from "./resolve.ts";
+import { resolveApp } from "./resolve.ts";
 
 export function addApps(program: Command): void {
   const apps = program.command("apps");
@@ -54,17 +54,8 @@ export function addApps(program: Command): void {
       ]),
     )
     .action(resolveApp);
-  withCommon(
-    apps
-      .command("watch", { hidden: true })
-      .description("print an app's endpoints now, and after every change")
-      .argument("<app>"),
-  ).action(watchApp);
-  // These two also work without `apps`, as in `patina explain`.
-  for (const add of [addExplain, addHistory]) {
-    add(apps);
-    add(program, { hidden: true });
-  }
+  addExplain(apps);
+  addHistory(apps);
   addLocal(apps);
   withDestructiveOptions(withCommon(apps.command("withdraw")))
     .description("confirm that a region lost many apps at once, and remove them from the index")

@@ -6,7 +6,7 @@ import { EXIT, printable } from "@patina/base";
 import { changeTextWithWeights, type Endpoint, formatAddress, statusText } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";
 import { systemNow } from "@patina/system";
-import type { Command, CommandOptions } from "commander";
+import type { Command } from "commander";
 import { pc } from "../../colours.ts";
 import { addFleetFlagInText, addFleetFlag } from "../../help/suggestions.ts";
 import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
@@ -17,10 +17,10 @@ import { descriptionOf, type ExplainFacts, type ExplainQuestion, gatherFacts, HI
 import { registrarSteps } from "./explain-registrars.ts";
 import { beforeAndAfter } from "./history.ts";
 
-export function addExplain(parent: Command, options?: CommandOptions): void {
+export function addExplain(apps: Command): void {
   withCommon(
-    parent
-      .command("explain", options)
+    apps
+      .command("explain")
       .description("show an app's endpoints, what has changed, and what to do if it is down")
       .argument("<app>"),
   )

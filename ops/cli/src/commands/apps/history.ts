@@ -8,7 +8,7 @@ import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import { changeTextWithWeights, type HistoryChange, type HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent } from "@patina/operator";
-import type { Command, CommandOptions } from "commander";
+import type { Command } from "commander";
 import { type CommonOptions, loadFleetForReading, withCommon } from "../../options/options.ts";
 import { TIME_HELP, parseTimeForApi } from "../../options/typed-times.ts";
 import { note, print, renderTable } from "../../output.ts";
@@ -22,12 +22,9 @@ interface HistoryFlags extends CommonOptions {
   readonly region?: string;
 }
 
-export function addHistory(parent: Command, options?: CommandOptions): void {
+export function addHistory(apps: Command): void {
   withCommon(
-    parent
-      .command("history", options)
-      .description("list the changes to an app's machines, newest first")
-      .argument("<app>"),
+    apps.command("history").description("list the changes to an app's machines, newest first").argument("<app>"),
   )
     .option("--since <time>", `show changes since ${TIME_HELP}`, parseTimeForApi, "2h")
     .option("--until <time>", "show changes only up to this time", parseTimeForApi)

@@ -92,7 +92,7 @@ function noteUnknownRegion(fleet: Fleet, near: string): void {
  * Prints the app's endpoints after every change, starting once a region has reported its machines. If the connected
  * agent fails, the client switches to another agent.
  */
-export async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
+async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await loadFleetForReading(options);
   const entryAgent = entryAgentOf(fleet);

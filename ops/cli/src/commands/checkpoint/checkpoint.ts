@@ -1,4 +1,4 @@
-/** Defines the `patina checkpoint` command group, and implements `create`, `list`, `show` and `info`. */
+/** Defines the `patina checkpoint` command group, and implements `create`, `list` and `info`. */
 import { openStore } from "@patina/backup";
 import {
   type CatalogEntry,
@@ -34,7 +34,7 @@ import { addCheckpointExport } from "./export.ts";
 import { addCheckpointKeys } from "./keys.ts";
 import { addCheckpointPrune } from "./prune.ts";
 import { addCheckpointAdopt, addCheckpointDoctor, addCheckpointPolicy, addCheckpointShare } from "./store.ts";
-import { addCheckpointDrill, drill, verify } from "./verify.ts";
+import { drill, verify } from "./verify.ts";
 
 export function addCheckpoint(program: Command): void {
   const checkpoint = program.command("checkpoint");
@@ -47,12 +47,6 @@ export function addCheckpoint(program: Command): void {
       ),
     )
     .action(list);
-  withClusterOptions(
-    checkpoint
-      .command("show", { hidden: true })
-      .description("show a checkpoint's manifest")
-      .argument("<id>", "a checkpoint id, a time, or `latest`", checkpointArgument),
-  ).action(show);
   withClusterOptions(
     checkpoint
       .command("verify")
@@ -69,7 +63,6 @@ export function addCheckpoint(program: Command): void {
     .action(async (id: string, options: ClusterFlags & { drill?: boolean }) =>
       options.drill === true ? drill(id, options) : verify(id, options),
     );
-  addCheckpointDrill(checkpoint);
   withClusterOptions(checkpoint.command("info"))
     .description("show the age of the newest checkpoints and how long a restore takes, or one checkpoint's manifest")
     .argument("[id]", "show the manifest of this checkpoint: an id, a time, or `latest`", checkpointArgument)

@@ -141,7 +141,7 @@ function sharingText(directory: string, gid: number, { changed, skipped }: Share
 }
 
 export function addCheckpointAdopt(checkpoint: Command): void {
-  withRegion(checkpoint.command("adopt"), { orGlobal: true, formerPlace: 1 })
+  withRegion(checkpoint.command("adopt"), { orGlobal: true })
     .description("let a fleet with a new CA write to the checkpoint store of the fleet that it replaces")
     .argument("<url>", "the URL of the checkpoint store")
     .option("--ca <file>", "the cluster's CA certificate, such as patina-fleet/authorities/CLUSTER/ca.crt")

@@ -22,11 +22,9 @@ import {
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/operator";
 import { locateFleetStore, openFleetStore, prepareTempDirPrefix, removeOwnTempDirs } from "@patina/restore";
-import type { Command } from "commander";
 import { pc } from "../../colours.ts";
 import { removeOnInterrupt } from "../../operations/interruption.ts";
 import { loadFleet } from "../../options/options.ts";
-import { checkpointArgument } from "../../options/typed-times.ts";
 import { note, type OutputFormat, print, renderTable, seconds } from "../../output.ts";
 import {
   type ClusterFlags,
@@ -35,7 +33,6 @@ import {
   fetchCheckpointNotes,
   findCheckpoint,
   findClusterAgent,
-  withClusterOptions,
 } from "./clusters.ts";
 
 interface ClusterReport extends VerifyReport {
@@ -139,15 +136,6 @@ async function warnOfMissingKeyCopies(fleet: Fleet, clusters: readonly string[])
 
 /** This is long enough to restore any amount of data that fits on a worker. */
 const DRILL_TIMEOUT_MS = 3_600_000;
-
-export function addCheckpointDrill(checkpoint: Command): void {
-  withClusterOptions(
-    checkpoint
-      .command("drill", { hidden: true })
-      .description("have an agent restore a checkpoint to a temporary directory, and compare it with live rows")
-      .argument("[id]", "a checkpoint id, a time, or `latest`", checkpointArgument, "latest"),
-  ).action(drill);
-}
 
 export async function drill(id: string, options: ClusterFlags): Promise<void> {
   const fleet = await loadFleet(options);

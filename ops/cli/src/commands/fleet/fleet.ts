@@ -10,7 +10,6 @@ import { apiOf, createJoinToken, FleetDir, portsOf } from "@patina/provisioning"
 import { nodeOfKey, readJoinToken } from "@patina/security";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../../colours.ts";
-import { withDestructiveOptions } from "../../operations/destructive.ts";
 import { withAuditLogging } from "../../operations/operation.ts";
 import { withDir, withLocations, withSsh } from "../../options/dir-option.ts";
 import { parseDurationOption } from "../../options/options.ts";
@@ -23,8 +22,6 @@ import { init } from "./init.ts";
 import { addKeyCommands } from "./keys.ts";
 import { addMoveStore } from "./move-store.ts";
 import { addSetStore } from "./own-store.ts";
-import { removeHost } from "./remove.ts";
-import { addRegionForget } from "./retire-region.ts";
 import { printSettings } from "./settings.ts";
 import { withKeyOptions } from "./store-key.ts";
 import { addUpgrade } from "./upgrade/upgrade.ts";
@@ -36,7 +33,6 @@ export function addFleet(program: Command): void {
   defineInit(fleet);
   defineAdd(fleet);
   defineToken(fleet);
-  defineRemove(fleet);
   subcommand(fleet, "list", "list the hosts in the fleet directory").addOption(outputOption()).action(list);
   subcommand(
     fleet,
@@ -49,7 +45,6 @@ export function addFleet(program: Command): void {
   addUpgrade(fleet);
   addSetStore(fleet);
   addMoveStore(fleet);
-  addRegionForget(fleet, "retire");
 }
 
 function subcommand(fleet: Command, name: string, description: string): Command {
@@ -113,14 +108,6 @@ function defineToken(fleet: Command): void {
     .option("--network <cidr...>", "accept only hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
     .action(passRegionTo(token));
-}
-
-function defineRemove(fleet: Command): void {
-  withDestructiveOptions(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
-    .description("remove a host from the fleet directory, and revoke its certificate")
-    .argument("<name>")
-    .option("--keep-valid", "keep the certificate valid for a later `fleet add`, and contact no agent")
-    .action(passRegionTo(removeHost));
 }
 
 function wholeDays(text: string): number {

@@ -1,11 +1,6 @@
-/**
- * Implements `patina fleet remove`, which removes a host from the operator's fleet directory and, unless
- * `--keep-valid` is given, tries to revoke its certificate. The command neither evicts the host from its cluster nor
- * deletes its rows, so it ends by suggesting `patina workers remove`.
- */
-import { resolve } from "node:path";
+/** Removes a host from the operator's fleet directory, and revokes its certificate, for `patina workers remove --revoke`. */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, isUpFor, messageOf } from "@patina/base";
+import { isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import {
   type Fleet,
@@ -15,54 +10,29 @@ import {
   rememberClusterOfUrl,
   useCaller,
 } from "@patina/operator";
-import { apiOf, FleetDir, type FleetHost, signersAuthorityIn, withNeighboursMarked } from "@patina/provisioning";
+import { apiOf, type FleetDir, type FleetHost, signersAuthorityIn, withNeighboursMarked } from "@patina/provisioning";
 import { selectedContext } from "../../contexts/contexts.ts";
 import { rememberedFleet } from "../../contexts/remembered-fleets.ts";
-import { confirmOrReportDryRun, type DestructiveFlags } from "../../operations/destructive.ts";
-import { setTargetFleet } from "../../operations/target-fleet.ts";
 import { note } from "../../output.ts";
 import { revokedText, revokeHost } from "../../steps/revoking.ts";
 import { warnOfRevokedNeighbour } from "./revoked-neighbour.ts";
-
-export async function removeHost(
-  cluster: string,
-  name: string,
-  flags: DestructiveFlags & { dir: string; keepValid?: boolean },
-): Promise<void> {
-  const dir = new FleetDir(flags.dir);
-  const host = dir.read().machines.find((each) => each.cluster === cluster && each.name === name);
-  if (host === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
-  setTargetFleet(resolve(flags.dir));
-  const revoking = flags.keepValid === true ? [] : [`revoke its certificate permanently`];
-  if (!(await confirmOrReportDryRun(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking])))
-    return;
-  await removeFromDirectory(dir, host, flags.keepValid === true ? "keep-valid" : "revoke");
-  const nextStep =
-    cluster === GLOBAL_CLUSTER
-      ? "workers remove NODE --global"
-      : `workers remove ${name} --region ${cluster}\nIf a new host runs with that name, add --former.`;
-  note(
-    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${nextStep}`,
-  );
-}
 
 /**
  * Removes the host's entry. `how` says what happens to its certificate:
  *
  *   revoke       revoke the certificate now, and delete its key from the directory
  *   revoked      only delete the key, because the caller has already revoked the certificate
- *   keep-valid   leave the certificate and its key alone
  */
 export async function removeFromDirectory(
   dir: FleetDir,
   host: FleetHost,
-  how: "revoke" | "revoked" | "keep-valid",
+  how: "revoke" | "revoked",
   { force = false }: { readonly force?: boolean } = {},
 ): Promise<void> {
   const { cluster, name } = host;
   // A revocation needs the host's node id, which `nodeOf` reads from the directory's copy of the certificate. If that
-  // copy is missing, the certificate cannot be revoked here, and stays valid as with "keep-valid".
-  const nodeId = how === "keep-valid" ? undefined : dir.nodeOf(host);
+  // copy is missing, the certificate cannot be revoked here, and stays valid.
+  const nodeId = dir.nodeOf(host);
   const staysValid = nodeId === undefined;
   // Revoke first. If the command is interrupted, the host is then still listed, and the command can be run again.
   if (staysValid) note(`The certificate of ${name} stays valid until it expires.`);
@@ -71,7 +41,7 @@ export async function removeFromDirectory(
   const planBefore = dir.read();
   const otherHosts = planBefore.machines.filter((each) => each.cluster !== cluster || each.name !== name);
   const remaining = { ...planBefore, machines: otherHosts };
-  const plan = how === "keep-valid" ? remaining : withNeighboursMarked(remaining, host, force);
+  const plan = withNeighboursMarked(remaining, host, force);
   dir.write(plan);
   if (!staysValid) dir.deleteHostCredentials(host);
   for (const each of plan.machines) if (each.address === host.address) warnOfRevokedNeighbour(each);
@@ -110,7 +80,7 @@ async function revoke(dir: FleetDir, host: FleetHost, node: string): Promise<voi
   } catch (thrown) {
     const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster} --keep-rows`;
     note(`${name} is NOT revoked in ${cluster}: ${messageOf(thrown)}`);
-    note(`When an agent of this release runs there, run: patina workers remove ${node} --revoke ${where}`);
+    note(`When an agent runs there, run: patina workers remove ${node} --revoke ${where}`);
   }
 }
 

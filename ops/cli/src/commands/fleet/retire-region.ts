@@ -6,9 +6,8 @@
  * 2. Once the routers have installed those, `removeApps` removes the region's apps from the global index.
  *
  * `retire` works out which run is due. It skips the first if there is no fleet directory, or if the routers already
- * distrust the region. The hidden `region forget` is the old name of the first run.
+ * distrust the region.
  */
-import { resolve } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -27,7 +26,6 @@ import { pc } from "../../colours.ts";
 import { openMatchingFleetDir } from "../../contexts/fleet-dir.ts";
 import { confirmOrReportDryRun, withDestructiveOptions, type DestructiveFlags } from "../../operations/destructive.ts";
 import { CommandAuditEvent } from "../../operations/operation.ts";
-import { setTargetFleet } from "../../operations/target-fleet.ts";
 import { withJoinBundleOptions } from "../../options/dir-option.ts";
 import { type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
 import { passRegionTo, withRegion } from "../../options/region-option.ts";
@@ -48,20 +46,6 @@ export function addRegionRetire(region: Command): void {
       "remove a stopped region; run it once to update the routers' join bundles, and again to remove the region's apps",
     )
     .action(passRegionTo(retire));
-  addRegionForget(region, "forget");
-}
-
-export function addRegionForget(parent: Command, name: string): void {
-  withDestructiveOptions(withJoinBundleOptions(withRegion(parent.command(name, { hidden: true }))))
-    .description("create join bundles that make the routers reject a region")
-    .action(
-      passRegionTo(async (region, flags: ForgetFlags) => {
-        const { FleetDir: Directory } = await import("../../contexts/provisioning.ts");
-        const dir = new Directory(flags.dir);
-        setTargetFleet(resolve(flags.dir));
-        await distrustRegion(dir, region, await runningAgentNames(dir, region), flags);
-      }),
-    );
 }
 
 async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
@@ -76,7 +60,7 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   const isDistrustedByHand = (await isTrusted(router, region)) === false;
   if (isDistrustedByHand) return removeApps(fleet, region, flags, { hasNewBundles: false });
   await assertStopped(fleet, dir, region);
-  await distrustRegion(dir, region, [], flags);
+  await distrustRegion(dir, region, flags);
 }
 
 async function assertStopped(fleet: Fleet, dir: FleetDir, region: string): Promise<void> {
@@ -100,12 +84,12 @@ async function isTrusted(router: PatinaClient, region: string): Promise<boolean 
 }
 
 /** Names the region's agents that still respond, among those in the directory and in the discovered fleet. */
-async function runningAgentNames(dir: FleetDir, region: string, discoveredFleet?: Fleet): Promise<string[]> {
+async function runningAgentNames(dir: FleetDir, region: string, discoveredFleet: Fleet): Promise<string[]> {
   if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
   dir.read(region); // Throws if the directory has no such region.
   const listed = dir.agents();
   useCaller(listed, process.env);
-  const agents = [...(discoveredFleet?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
+  const agents = [...(discoveredFleet.regions[region] ?? []), ...(listed.regions[region] ?? [])];
   const agentByApi = new Map(agents.map((it) => [it.api, it]));
   const answers = await mapLimited([...agentByApi.values()], async ({ name, api }) => {
     const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
@@ -115,22 +99,13 @@ async function runningAgentNames(dir: FleetDir, region: string, discoveredFleet?
   return answers.flat();
 }
 
-/**
- * The first run, which takes the region out of the directory and creates the routers' new join bundles. `running` names
- * the agents to warn about. Only `region forget` passes any, because `retire` refuses a region that is still running.
- */
-async function distrustRegion(
-  dir: FleetDir,
-  region: string,
-  running: readonly string[],
-  flags: ForgetFlags,
-): Promise<void> {
+/** The first run, which takes the region out of the directory and creates the routers' new join bundles. */
+async function distrustRegion(dir: FleetDir, region: string, flags: ForgetFlags): Promise<void> {
   const hosts = dir.read().machines.filter(({ cluster }) => cluster === region);
   const plan = [
     `write join bundles that make the routers reject ${region}`,
     `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
   ];
-  if (running.length > 0) plan.push(`cut off agents that are still RUNNING: ${running.join(", ")}`);
   if (!(await confirmOrReportDryRun(flags, plan))) return;
   const revertCommand = `patina region add --region ${region}`;
   const auditEvent = new CommandAuditEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);

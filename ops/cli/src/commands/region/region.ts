@@ -1,7 +1,4 @@
-/**
- * Defines the `patina region` command group, and the hidden `patina global`, which keeps older command names working.
- */
-import { GLOBAL_CLUSTER } from "@patina/operator";
+/** Defines the `patina region` command group. */
 import type { Command } from "commander";
 import { withDestructiveOptions } from "../../operations/destructive.ts";
 import { withDir, withLocations } from "../../options/dir-option.ts";
@@ -11,7 +8,7 @@ import { checkpointArgument } from "../../options/typed-times.ts";
 import type { InitFlags } from "../fleet/init.ts";
 import { addRegionRetire } from "../fleet/retire-region.ts";
 import { addRegionDrain } from "./drain.ts";
-import { readmit, REGIONS, restore, type RestoreFlags, rollback, type RollbackFlags } from "./restore.ts";
+import { readmit, REGIONS, restore, rollback } from "./restore.ts";
 import { addRegionSplit } from "./split.ts";
 import { addRegionUndo } from "./undo.ts";
 
@@ -45,20 +42,6 @@ export function addRegion(program: Command): void {
   addRegionUndo(region);
   addRegionSplit(region);
   addRegionRetire(region);
-  const global = program
-    .command("global", { hidden: true })
-    .description("old names of `region restore --global` and `region rollback --global`");
-  withRestoreOptions(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
-    restore(GLOBAL_CLUSTER, options),
-  );
-  withRollbackOptions(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
-    rollback(GLOBAL_CLUSTER, options),
-  );
-  withDestructiveOptions(withCommon(global.command("rebuild")))
-    .description("discard the index, and build it from the regions again")
-    .option(...AT_ONCE)
-    .option(...FORCE)
-    .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
 function withRestoreOptions(command: Command): Command {

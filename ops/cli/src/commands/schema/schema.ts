@@ -16,20 +16,14 @@ import { withAuditLogging } from "../../operations/operation.ts";
 import { clusterOf, type CommonOptions, loadFleet, loadFleetForReading, withCluster } from "../../options/options.ts";
 import { note, print, printText, renderTable } from "../../output.ts";
 import { type Applied, bestConnected, fetchSchemaVersions, waitForSchemaVersion } from "./rollout.ts";
-import { addSchemaTypes, printTypes } from "./typescript.ts";
+import { printTypes } from "./typescript.ts";
 
 export function addSchema(program: Command): void {
   const schema = program.command("schema");
-  addSchemaTypes(schema);
   withCluster(schema.command("show").description("show the schema, and the version each agent has"))
     .option("--types", "print a region's tables as a TypeScript type instead")
     .addOption(new Option("--sql", "print only the SQL, in the format of a schema file").conflicts("types"))
     .action(show);
-  withCluster(
-    schema.command("plan", { hidden: true }).description("show what schema files would change").argument("<files...>"),
-  )
-    .option("--ignore <names>", "tables and table.columns to hide, separated by commas", joined)
-    .action(plan);
   withAuditLogging(
     withCluster(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
   )

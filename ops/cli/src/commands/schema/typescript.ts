@@ -1,13 +1,10 @@
 /**
- * Prints a region's tables as a TypeScript type, for `patina schema show --types` and for the hidden command
- * `patina schema types`. Users pass that type to the client library's `connect<Schema>()` to get typed rows.
+ * Prints a region's tables as a TypeScript type, for `patina schema show --types`. Users pass that type to the client
+ * library's `connect<Schema>()` to get typed rows.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { findRegionAgent } from "@patina/operator";
 import { type Column, parseSchema } from "@patina/database";
-import type { Command } from "commander";
-import { type CommonOptions, loadFleet, withCommon } from "../../options/options.ts";
 import { printText } from "../../output.ts";
 
 /** The TypeScript type for each SQLite column affinity. */
@@ -27,14 +24,6 @@ const DECLARED: Readonly<Record<string, string>> = {
   BOOL: "number | boolean",
   BOOLEAN: "number | boolean",
 };
-
-export function addSchemaTypes(schema: Command): void {
-  withCommon(schema.command("types", { hidden: true }).description("print the tables as a TypeScript type"))
-    .requiredOption("--region <region>", "the region whose tables to print")
-    .action(async (options: CommonOptions & { readonly region: string }) => {
-      await printTypes(await findRegionAgent(await loadFleet(options), options.region));
-    });
-}
 
 export async function printTypes(client: PatinaClient): Promise<void> {
   const { tables } = parseSchema((await client.call(API.getSchema)).sql);

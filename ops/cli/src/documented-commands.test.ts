@@ -16,14 +16,19 @@ function typed(line: string): string[] | undefined {
   return command === undefined ? undefined : wordsIn(command.replace("$GENERATION", "2"));
 }
 
+function withContinuations(lines: readonly string[], index: number): string {
+  const line = lines[index] ?? "";
+  return line.endsWith("\\") ? line.slice(0, -1) + withContinuations(lines, index + 1) : line;
+}
+
 /** Returns every command in a page's fenced blocks, with its location. */
 function commandsOf(page: string): [where: string, words: string[]][] {
   let fenced = false;
   return readFileSync(new URL(page, ROOT), "utf8")
     .split("\n")
-    .flatMap((line, index): [string, string[]][] => {
+    .flatMap((line, index, lines): [string, string[]][] => {
       if (/^\s*```/.test(line)) fenced = !fenced;
-      const words = fenced ? typed(line) : undefined;
+      const words = fenced ? typed(withContinuations(lines, index)) : undefined;
       return words === undefined ? [] : [[`${page}:${index + 1} patina ${words.join(" ")}`, words]];
     });
 }

@@ -19,9 +19,9 @@ function has({ options }: Command, flag: string): boolean {
 
 test("each command that takes --yes is in the table of the fleet test, and takes --dry-run and --reason", async () => {
   const found = below(await programFor(undefined), []).filter(([, command]) => has(command, "--yes"));
-  const cases = [...readFileSync(TABLE, "utf8").matchAll(/(?:command: |restoring\()"([^"]+)"/g)].map(
-    ([, it = ""]) => it,
-  );
+  // A command may have several cases, with different flags.
+  const named = readFileSync(TABLE, "utf8").matchAll(/(?:command: |restoring\()"([^"]+?)(?:"| --)/g);
+  const cases = new Set(named.map(([, it]) => it));
   expect(found.map(([path]) => path).sort()).toEqual([...cases, ...IN_PROOFS].sort());
   expect(found.filter(([, it]) => !has(it, "--dry-run") || !has(it, "--reason"))).toEqual([]);
 });

@@ -3,7 +3,7 @@ import { parseAst } from "rolldown/parseAst";
 
 /** Stand for a part of a template: one value, or the flag that selects a cluster. */
 const [VALUE, CLUSTER] = ["1", "--region iad"];
-const CLUSTER_EXPRESSION = /^(where|clusterFlag\(.*\))$/;
+const CLUSTER_EXPRESSION = /^where$|\bclusterFlag\b/;
 /** In backticks; or without them, from the start of a line or a colon to the end of the sentence. */
 const COMMAND = /`(?:sudo )?(patina [^`]+)`|(?:^ *|: +)(?:sudo )?(patina [a-z](?:"[^"]*"|.)*?)(?=[.,;] |\.?$| {2})/gm;
 /** As in "the file that `patina fleet add` wrote". */
@@ -49,8 +49,9 @@ export function commandsInSource(path: string, source: string): Printed[] {
     if (node.type === "JSXElement") return VALUE;
     if (node.consequent !== undefined) return sampleOf(node.consequent);
     const code = source.slice(node.start, node.end);
-    // A variable that directly follows another part, or a closing quote, holds optional flags.
-    if (/(\w[})]?\}|\w")\$\{$/.test(source.slice(node.start - 5, node.start))) return textOf(node) ?? "";
+    // A variable that has this name, or directly follows another part or a closing quote, holds optional flags.
+    if (code === "flags" || /(\w[})]?\}|\w")\$\{$/.test(source.slice(node.start - 5, node.start)))
+      return textOf(node) ?? "";
     return textOf(node) ?? (CLUSTER_EXPRESSION.test(code) ? CLUSTER : VALUE);
   };
   const below = (value: unknown): Printed[] => {

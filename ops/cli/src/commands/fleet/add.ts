@@ -118,9 +118,9 @@ async function deliverSeed(fleet: FleetDir, machine: FleetHost, { sshUser = "roo
 }
 
 function noteMissingSeed({ cluster, name }: FleetHost): void {
-  const scope = clusterFlag(cluster);
+  const where = clusterFlag(cluster);
   note(
-    `${name} needs the new host as a seed, to find its cluster if it loses its disk. Run \`patina fleet renew ${scope}\`, and install the new join bundle on ${name}.`,
+    `${name} needs the new host as a seed, to find its cluster if it loses its disk. Run \`patina fleet renew ${where}\`, and install the new join bundle on ${name}.`,
   );
 }
 

@@ -215,8 +215,8 @@ function noteNextSteps(fleet: FleetDir, plan: FleetPlan, flags: InitFlags): void
   }
   noteSharedStore(plan, regions);
   // A new fleet needs its routers (`--global`) first, unless it is a single standalone region.
-  const cluster = standalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
-  note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
+  const where = standalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
+  note(pc.dim(`  patina fleet add NAME ${where} --address HOST --ssh`));
   note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
 }
 

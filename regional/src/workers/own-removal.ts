@@ -66,7 +66,7 @@ export class OwnRemovalHandler {
     // Step 2. Complete an operator's removal. The region could not delete the rows that this host wrote during the
     // partition, so the removal includes a `clearing` order, which asks this host to delete those rows.
     if (database.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // Delete nothing if the operator has undone the removal. An agent of version 0.2.0 undoes a removal without
+      // Delete nothing if the operator has undone the removal. Stored by 0.2.0, which undoes a removal without
       // cancelling the `clearing` order, so the order alone is no proof.
       const isStillRemoved = removedNodes(database.orders.of(worker)).includes(nodeId);
       // Other hosts may have used the same worker name, so select only this host's rows.

@@ -142,7 +142,7 @@ test("the official Go client follows it", { ...withGo, timeout: 600_000 }, async
   await followLines(startProgram(join(dir, "follower"), [], { CONSUL_HTTP_ADDR: consul.host }));
 });
 
-test("patina apps watch follows it", async () =>
+test("patina apps resolve --watch follows it", async () =>
   followLines(startProgram(process.execPath, [PATINA, "apps", "resolve", "--watch", "hello"], fleet.env)));
 
 test("Drizzle writes and reads rows, and the schema becomes a type", async () => {

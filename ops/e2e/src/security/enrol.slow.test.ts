@@ -288,7 +288,7 @@ test("mistakes are named", async () => {
     [() => host.join(signer.api.replace("https", "http"), "--token", token), 2, "not an https:// URL"],
     [() => host.join(closed, "--token", token, "--wait", "0"), 4, "does not answer"],
     [() => enrol(signer, signer, token), 1, "joins with its join bundle"],
-    [() => fleet.patina("fleet", "token", "--global"), 2, "only workers enrol"],
+    [() => fleet.patina("fleet", "token", "--region", "global"), 2, "only workers enrol"],
     [() => fleet.patina("fleet", "token", "--region", "iad", "--network", "10.0.0.0"), 2, "10.1.0.0/16"],
   ] as const;
   for (const [run, status, text] of cases)

@@ -43,7 +43,7 @@ export function saveRevertedRows(
     say("saved the rows that the checkpoint lacks", { rows, file: REVERTED_ROWS_FILE });
     if (missedCommit === undefined || lastWriteMs === undefined || !hasWrittenLate(missedCommit, lastWriteMs)) return;
 
-    // The first file keeps the late rows too, because the command of 0.6.0 reads only that file for `--rollback`.
+    // The first file keeps the late rows too, as in 0.7.0.
     const lateRows = save(LATE_ROWS_FILE, (row, isRestored) => isOwnWriteSince(missedCommit, row) && !isRestored());
     if (lateRows === 0) return;
     // Two equal files would have the same id.

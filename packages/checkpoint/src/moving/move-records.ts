@@ -27,7 +27,7 @@ const URL_LENGTH_MAX = 2000;
 const storeUrl = z.string().max(URL_LENGTH_MAX);
 const recordSchema = z.object({
   store: storeUrl.optional(),
-  /** Replaces `store` if one cluster arrives, so that 0.5.0 does not take the new store for the whole fleet's. */
+  /** Replaces `store` if one cluster arrives, so that the new store is not taken for the whole fleet's. */
   only: z.object({ cluster: z.string(), store: storeUrl }).optional(),
 });
 

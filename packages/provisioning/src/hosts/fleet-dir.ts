@@ -82,7 +82,7 @@ export class FleetDir {
     const document = readJsonFile(file, { code: "config-invalid" });
     try {
       const plan = parseSavedPlan(document);
-      // A router on a worker's host has the flag `shares_host`. Version 0.4.0 drops that flag, so derive it again.
+      // A router on a worker's host has the flag `shares_host`. Stored by 0.4.0 without it, so derive it again.
       return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });

@@ -50,7 +50,7 @@ export const planSchema = z.object({
   checkpoints: z.string().optional(),
   /**
    * Repeats the store's URL if the backups are signed or encrypted, so that a lost key file is not mistaken for a store
-   * without a key. Commands of 0.4.0 drop this field.
+   * without a key. Stored by 0.4.0 without this field.
    */
   sealed_store: z.string().optional(),
   /** Which checkpoints the agents delete. */

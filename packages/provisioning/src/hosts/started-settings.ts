@@ -88,7 +88,7 @@ export function isAgentOutdated(started: StartedSettings, cluster: string, etc: 
   const [oldValues, values] = [variablesIn(oldFile), variablesIn(file)];
   const names = fleetVariableNames(file);
   if ([...fleetVariableNames(oldFile), ...names].some((name) => oldValues[name] !== values[name])) return true;
-  // A failed `join` of 0.5.0 may have changed the file before it was recorded.
+  // Stored by 0.5.0, whose failed `join` may have changed the file before it was recorded.
   return runsWithOtherValues(agentServiceOf(cluster), file, names);
 }
 

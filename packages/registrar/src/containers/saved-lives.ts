@@ -10,7 +10,7 @@ interface Entry extends Pick<Life, "served" | "steadyRestarts" | "network"> {
   readonly excusedRun?: string | undefined;
   /** Stored by 0.6.0: when the container stopped without a failure, unless it has served again since. */
   readonly idleSince?: string | undefined;
-  /** These two fields are missing if 0.6.0 wrote the entry. */
+  /** Stored by 0.6.0 without this field and the next. */
   readonly life?: Omit<Life, "served" | "steadyRestarts" | "network">;
   readonly boot?: string | undefined;
 }

@@ -119,7 +119,7 @@ export class Catalog {
 
   /**
    * Returns the address of the worker that runs a machine. Undefined if the machine has the same address as its worker,
-   * or if the region's agent is too old to send workers' addresses.
+   * or if the region has not sent the worker's address.
    */
   nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
     const nodes = this.#regions.get(region)?.reader.part(app)?.nodes;

@@ -26,7 +26,7 @@ export interface ExplainFacts extends Explanation {
    * `--near`, or else every region that has or recently had the app.
    */
   readonly local?: readonly LocalLookup[];
-  /** Set if the app is local in some region, but the router lacks the rule or is too old for it. */
+  /** Set if the app is local in some region, but the router lacks the rule. */
   readonly router_lacks_rule?: true;
 }
 

@@ -21,7 +21,7 @@ test("each command that takes --yes is in the table of the fleet test, and takes
   const found = below(await programFor(undefined), []).filter(([, command]) => has(command, "--yes"));
   // A command may have several cases, with different flags.
   const named = readFileSync(TABLE, "utf8").matchAll(/(?:command: |restoring\()"([^"]+?)(?:"| --)/g);
-  const cases = new Set(named.map(([, it]) => it));
+  const cases = new Set(named.map(([, it = ""]) => it));
   expect(found.map(([path]) => path).sort()).toEqual([...cases, ...IN_PROOFS].sort());
   expect(found.filter(([, it]) => !has(it, "--dry-run") || !has(it, "--reason"))).toEqual([]);
 });

@@ -44,5 +44,5 @@ test("a DNS port that another program holds", async () => {
   onTestFinished(() => void socket.close());
   await once(socket, "listening");
   await outputOf(fleet.patina("fleet", "init", "--dns", `127.0.0.1:${socket.address().port}`));
-  await expectRefused(`iad iad-1 --address ${host.address}`, "EADDRINUSE");
+  await expectRefused(`iad-1 --region iad --address ${host.address}`, "EADDRINUSE");
 });

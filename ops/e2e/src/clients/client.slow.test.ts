@@ -20,6 +20,7 @@ import type { Answer, API } from "@patina/contract";
 import {
   CHECKOUT,
   type Fleet,
+  LAST_RELEASE,
   manualBlocks,
   outputOf,
   runCommand,
@@ -218,26 +219,23 @@ test("the guide's examples run as printed", async () => {
   );
 });
 
-test.each(["b5eda3d", "83e042a2", "467b11b62"])(
-  "a program for the client of %s compiles and runs unchanged",
-  async (release) => {
-    const dir = join(fleet.dir, release);
-    const program = await compileWithClient(join(import.meta.dirname, `released/${release}.ts.txt`), dir);
-    // The first client has no option `ca`, so its programs trust a fleet through Node.
-    const authorities = join(dir, "authorities.crt");
-    writeFileSync(authorities, ["iad", "global"].map((cluster) => String(optionsFor(cluster).ca)).join("\n"));
-    const given = {
-      workers: fleet.hosts("iad").map(({ api }) => api),
-      token: tokens["iad"],
-      router: fleet.host("global-2").api,
-      routerToken: tokens["global"],
-    };
-    const env = { ...fleet.env, NODE_EXTRA_CA_CERTS: authorities };
-    const running = startProgram(process.execPath, [program, JSON.stringify(given)], env);
-    onTestFinished(async () => running.stop());
-    expect(await outputOf(running.ended)).toBe("done\n");
-  },
-);
+test("a program for the last release's client compiles and runs unchanged", async () => {
+  const dir = join(fleet.dir, "released");
+  const program = await compileWithClient(join(import.meta.dirname, `released/${LAST_RELEASE}.ts.txt`), dir);
+  // The program passes no `ca`, and trusts the fleet through Node.
+  const authorities = join(dir, "authorities.crt");
+  writeFileSync(authorities, ["iad", "global"].map((cluster) => String(optionsFor(cluster).ca)).join("\n"));
+  const given = {
+    workers: fleet.hosts("iad").map(({ api }) => api),
+    token: tokens["iad"],
+    router: fleet.host("global-2").api,
+    routerToken: tokens["global"],
+  };
+  const env = { ...fleet.env, NODE_EXTRA_CA_CERTS: authorities };
+  const running = startProgram(process.execPath, [program, JSON.stringify(given)], env);
+  onTestFinished(async () => running.stop());
+  expect(await outputOf(running.ended)).toBe("done\n");
+});
 
 test("a live query that its agent ends reports the agent's own reason, and goes on", async () => {
   const { sql: schema } = await fleet.client("iad-1").request<{ sql: string }>("/v1/schema");

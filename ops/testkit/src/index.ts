@@ -9,6 +9,7 @@ export { filledApp, fillIndex } from "./fleet/large-index.ts";
 export { PoorLink } from "./loopback/poor-link.ts";
 export type { Machine, NewMachine } from "./fleet/machines.ts";
 export { NO_CHECKPOINTS, openRegion } from "./fleet/open-region.ts";
+export { needsRecordings, record, resume, startForRecording } from "./fleet/recordings.ts";
 export { S3_PROGRAMS } from "./fleet/s3-store.ts";
 export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.ts";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.ts";
@@ -62,5 +63,6 @@ export {
   LAST_RELEASE,
   needsRelease,
   type Release,
+  RELEASES,
 } from "./processes/releases.ts";
 export { layOutPackage, packageFiles } from "./processes/package-files.ts";

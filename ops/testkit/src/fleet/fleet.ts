@@ -15,13 +15,13 @@ import type { NameServer } from "../network/name-server.ts";
 import { RealNetwork } from "../network/real-network.ts";
 import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.ts";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.ts";
-import { CHECKOUT, patinaIn } from "../processes/programs.ts";
+import { CHECKOUT, nodeOf, patinaIn } from "../processes/programs.ts";
 import { isEarlyRelease } from "../processes/releases.ts";
 import { until } from "../until.ts";
 import { type Duration, GLOBAL, Host, msOf } from "./host.ts";
 import { actAsOperator, forgetAgent } from "./identity.ts";
 import { Machines } from "./machines.ts";
-import type { FleetOptions, HostOptions } from "./options.ts";
+import type { FleetOptions, HostOptions, StoppedFleet } from "./options.ts";
 import { Provisioning } from "./provisioning.ts";
 import { S3Store } from "./s3-store.ts";
 import { SetupCommands } from "./setup-commands.ts";
@@ -67,7 +67,7 @@ export class Fleet {
     this.release = options.release ?? this.installed;
     this.#commands = new SetupCommands(conditions, options);
     this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network, this.#commands);
-    mkdirSync(join(dir, "checkpoints"));
+    mkdirSync(join(dir, "checkpoints"), { recursive: true });
   }
 
   /** Resolves once all agents are ready and know each other. After a failure, nothing is left. */
@@ -77,6 +77,7 @@ export class Fleet {
       dir,
       msOf({ hours: 24 * (options.daysAgo ?? 0) }),
       options.network !== "bare",
+      options.isTlsFaked,
     );
     const network =
       options.network === "real" ? new RealNetwork(dir, conditions.env) : await Loopback.create(conditions);
@@ -89,6 +90,16 @@ export class Fleet {
       await fleet.stop();
       throw thrown;
     }
+  }
+
+  /** Takes over the files of a stopped fleet on loopback, with all clocks at its last moment. Starts no agent. */
+  static resume({ dir, stoppedAtMs, firstPort, clusters }: StoppedFleet, options: FleetOptions): Fleet {
+    const conditions = new ConditionsFile(dir, Date.now() - stoppedAtMs, true, true);
+    const fleet = new Fleet(dir, new Loopback(conditions, firstPort), conditions, { ...options, isTlsFaked: true });
+    resolveHostNames();
+    for (const host of clusters.map((cluster) => fleet.#newHost(cluster)))
+      fleet.#provisioning.adopt(host, options.settings?.(host) ?? {});
+    return fleet;
   }
 
   /** Runs `work` with a new fleet, and stops that. */
@@ -108,7 +119,7 @@ export class Fleet {
     await Promise.all([this.#commands.close(), ...this.hosts().map(async (host) => host.killPrograms())]);
     await (this.#store?.server ?? this.#minio)?.stop();
     await this.#network.close?.();
-    for (const { api } of this.#hosts) forgetAgent(api);
+    for (const { client } of this.#hosts) forgetAgent(client.url);
     if (process.env["PATINA_KEEP"] === "1") process.stderr.write(`kept ${this.dir}\n`);
     else rmSync(this.dir, { recursive: true, force: true, maxRetries: REMOVE_RETRIES_MAX });
   }
@@ -192,7 +203,10 @@ export class Fleet {
 
   /** Runs `patina` as the operator. */
   readonly patina = async (...args: readonly string[]): Promise<CommandResult> =>
-    runCommand(process.execPath, [SHORT_LIVED, patinaIn(this.installed), ...args], { ...QUICK_START, ...this.env });
+    runCommand(nodeOf(this.installed), [SHORT_LIVED, patinaIn(this.installed), ...args], {
+      ...QUICK_START,
+      ...this.env,
+    });
 
   /** Runs a `patina fleet` command that asks the agents, whose ports are not the usual ones here. */
   async provision(...args: readonly string[]): Promise<CommandResult> {
@@ -210,7 +224,7 @@ export class Fleet {
     const host = this.#newHost(cluster, options);
     // Version 0.1.0 refuses keys that it does not know, and its workers have no DNS.
     const unknown = { "api.signed_operators": undefined, ...(cluster === GLOBAL ? {} : { dns: undefined }) };
-    const known = options.release !== undefined && isEarlyRelease(options.release) ? unknown : {};
+    const known = isEarlyRelease(options.release ?? this.installed) ? unknown : {};
     await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
     return host;
   }
@@ -251,7 +265,7 @@ export class Fleet {
   clone(original: Host): Host {
     const copy = this.#newHost(original.cluster);
     this.#hosts.delete(copy);
-    forgetAgent(copy.api);
+    forgetAgent(copy.client.url);
     copy.takeSnapshotOf(original);
     return copy;
   }
@@ -280,7 +294,7 @@ export class Fleet {
     if (how === "stop") await Promise.all(host.agents.map(async (agent) => agent.stop()));
     await this.powerOff(host);
     await host.loseDisk();
-    for (const { api } of host.agents) forgetAgent(api);
+    for (const { client } of host.agents) forgetAgent(client.url);
   }
 
   /** Removes a host, and adds one with a new name and address to its cluster. */
@@ -386,7 +400,12 @@ export class Fleet {
   /** Signs by the time that the agent believes, which is a wrong clock's only if its whole cluster has that clock. */
   #actAsOperatorAt(host: Host): void {
     const isBelieved = (): boolean => this.hosts(host.cluster).every((it) => it.clockAheadMs === host.clockAheadMs);
-    actAsOperator(host.api, host.cluster, this.identity, () => this.nowMs() + (isBelieved() ? host.clockAheadMs : 0));
+    actAsOperator(
+      host.client.url,
+      host.cluster,
+      this.identity,
+      () => this.nowMs() + (isBelieved() ? host.clockAheadMs : 0),
+    );
   }
 
   #newHost(cluster: string, { release, on }: HostOptions = {}): Host {
@@ -395,9 +414,9 @@ export class Fleet {
     this.#counts.set(cluster, n);
     const name = `${on === undefined ? cluster : "router"}-${n}`;
     const place = { cluster, name, on, dir: on?.dir ?? join(this.dir, name), network: this.#network };
-    const { network, restarts = true } = this.#options;
+    const { network, restarts = true, isTlsFaked = false } = this.#options;
     const isNamed = n % 2 === 0 && network !== "bare";
-    const host = new Host({ ...place, isNamed, restarts, release, installed: this.installed });
+    const host = new Host({ ...place, isNamed, restarts, isTlsFaked, release, installed: this.installed });
     this.#hosts.add(host);
     this.#actAsOperatorAt(host);
     return host;

@@ -41,6 +41,7 @@ export interface HostPlace {
   /** Whether the fleet knows it by a host name, or by its address. */
   readonly isNamed: boolean;
   readonly restarts: boolean;
+  readonly isTlsFaked: boolean;
   /** The directory of the release that its agent runs. Default: `installed`. */
   readonly release: string | undefined;
   /** The directory of today's release. */
@@ -96,7 +97,7 @@ export class Host extends Agent {
   readonly #shared: Shared;
   #release: string;
 
-  constructor({ cluster, name, dir, network, isNamed, restarts, release, installed, on }: HostPlace) {
+  constructor({ cluster, name, dir, network, isNamed, restarts, isTlsFaked, release, installed, on }: HostPlace) {
     const ports = on === undefined ? network.ports : network.sharingPorts;
     const computer = on === undefined ? network.addComputer(name, dir) : on.#computer;
     const { ip } = computer;
@@ -104,10 +105,12 @@ export class Host extends Agent {
     const role = cluster === GLOBAL ? "global" : "regional";
     const config = join(dir, "etc", `${cluster}.toml`);
     const command = agentCommand(role, config, release ?? installed);
+    const api = `https://${address}:${ports.api}`;
     super({
       name,
       command,
-      api: `https://${address}:${ports.api}`,
+      api,
+      clientUrl: isTlsFaked ? withoutTls(api) : api,
       log: join(dir, on === undefined ? "agent.log" : "router.log"),
       restarts,
       env: computer.env,
@@ -166,7 +169,7 @@ export class Host extends Agent {
 
   /** Calls the API as the operator, for tests that look at statuses and headers. */
   async fetch(path: string, init: RequestInit = {}): Promise<Response> {
-    return authorizedFetch(this.api + path, init);
+    return authorizedFetch(this.client.url + path, init);
   }
 
   /** Runs `patina join` on this host, and leaves the start to the caller. */

@@ -29,6 +29,8 @@ export interface FleetOptions {
   readonly spawnSetup?: boolean;
   /** The fleet's clocks start so far back. TLS keeps the real time, and accepts what is issued until skips have caught up with it. */
   readonly daysAgo?: number;
+  /** TLS follows the fleet's clocks too, by libfaketime. That of this process cannot, so `host.client` uses plain HTTP. */
+  readonly isTlsFaked?: boolean;
   /** More flags for `patina fleet init`. The kit maps port 8600 and /etc/patina to each host's own port and directory. */
   readonly initFlags?: readonly string[];
   /** Extends the running fleet before its machines start. */
@@ -43,4 +45,13 @@ export interface HostOptions {
   readonly on?: Host;
   /** The directory of the release that its agent runs. Default: this checkout. */
   readonly release?: string;
+}
+
+/** What `Fleet.resume` needs besides the files. */
+export interface StoppedFleet {
+  readonly dir: string;
+  readonly stoppedAtMs: number;
+  readonly firstPort: number;
+  /** The cluster of each host, in the order in which the hosts were added. */
+  readonly clusters: readonly string[];
 }

@@ -72,6 +72,11 @@ export class Provisioning {
     await this.#install(host, file);
   }
 
+  /** For a host that has joined in an earlier run. */
+  adopt(host: Host, settings: Settings): void {
+    this.#listed.set(host, settings);
+  }
+
   async joinAnew({ agents, etc }: Host): Promise<void> {
     rmSync(etc, { recursive: true });
     for (const agent of agents) {

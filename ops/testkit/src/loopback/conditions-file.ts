@@ -3,23 +3,29 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "@patina/base";
 import type { Environment } from "../processes/commands.ts";
+import { WrongClock } from "../sandbox/wrong-clock.ts";
 import { until } from "../until.ts";
 import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.ts";
 
-const PRELOAD = new URL("./preload.ts", import.meta.url);
+/** Node.js 20 needs a compiled one. */
+const PRELOAD = new URL(process.env["TESTKIT_PRELOAD"] ?? "./preload.ts", import.meta.url);
 /** By then every program has read a change. */
 const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 
 export class ConditionsFile {
   readonly #file: string;
   readonly #isFollowed: boolean;
+  readonly #tlsClock: WrongClock | undefined;
   #conditions: Conditions;
 
   /** Unless `isFollowed`, programs run without the preload, and nothing can change. */
-  constructor(dir: string, behindMs: number, isFollowed: boolean) {
+  constructor(dir: string, behindMs: number, isFollowed: boolean, isTlsFaked = false) {
     this.#isFollowed = isFollowed;
     const skips = behindMs === 0 ? [] : [{ atMs: 0, byMs: -behindMs }];
-    this.#conditions = { cuts: {}, delays: {}, clocks: {}, bootMs: Date.now() - sinceBootMs(), skips };
+    const bootMs = Date.now() - sinceBootMs();
+    this.#conditions = { cuts: {}, delays: {}, clocks: {}, bootMs, skips, isWallFaked: isTlsFaked };
+    this.#tlsClock = isTlsFaked ? new WrongClock(dir) : undefined;
+    this.#tlsClock?.set(-behindMs);
     this.#file = join(dir, "conditions.json");
     this.#write();
   }
@@ -32,7 +38,7 @@ export class ConditionsFile {
   get env(): Environment {
     if (!this.#isFollowed) return {};
     const options = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
-    return { NODE_OPTIONS: options, [CONDITIONS_VARIABLE]: this.#file };
+    return { ...this.#tlsClock?.env, NODE_OPTIONS: options, [CONDITIONS_VARIABLE]: this.#file };
   }
 
   /** How far the fleet's time is ahead of the real one. */
@@ -44,6 +50,8 @@ export class ConditionsFile {
   async skip(byMs: number): Promise<void> {
     assert(byMs >= 0, "time goes forward");
     await this.change({ skips: [...this.#conditions.skips, { atMs: Date.now() + TAKES_EFFECT_MS, byMs }] });
+    this.#tlsClock?.set(this.aheadMs);
+    await this.#tlsClock?.untilSeen();
   }
 
   /** The clocks of this address lose so much time. */

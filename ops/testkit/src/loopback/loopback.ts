@@ -16,7 +16,8 @@ export class Loopback implements FleetNetwork {
   readonly #conditions: ConditionsFile;
   #hosts = 0;
 
-  private constructor(conditions: ConditionsFile, port: number) {
+  /** The fleet takes `port` and the ports after it. */
+  constructor(conditions: ConditionsFile, port: number) {
     this.#conditions = conditions;
     this.ports = portsFrom(port);
     this.sharingPorts = portsFrom(port + PORTS_PER_AGENT);

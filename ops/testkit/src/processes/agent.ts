@@ -9,6 +9,8 @@ const READY_WITHIN_MS = 60_000;
 export interface AgentOptions extends ServiceOptions {
   /** The URL of its API. */
   readonly api: string;
+  /** The URL that `client` calls. Default: `api`. */
+  readonly clientUrl?: string;
 }
 
 /** The answer of `/readyz`. */
@@ -45,7 +47,7 @@ export class Agent extends Service {
   constructor(options: AgentOptions) {
     super(options);
     this.api = options.api;
-    this.client = new PatinaClient(options.api);
+    this.client = new PatinaClient(options.clientUrl ?? options.api);
   }
 
   /** Starts the agent unless it runs, and waits until it is ready. */

@@ -5,7 +5,7 @@ import { basename, join } from "node:path";
 import { skipBecause, type SkipOptions } from "@patina/base/testing";
 import { CHECKOUT, nodeOf, OWN_NODE } from "./programs.ts";
 
-const RELEASES = [
+export const RELEASES = [
   "b09532c",
   "b5eda3d",
   "84c443d",

@@ -1,5 +1,5 @@
 /**
- * `iad` leaves an encrypted directory for a bucket, for which its agents have no credentials yet, while `fra` stays on 0.5.0. The tests build
+ * `iad` leaves an encrypted directory for a bucket, for which its agents have no credentials yet, while `fra` stays on the last release. The tests build
  * on each other.
  */
 import { cpSync, readdirSync, readFileSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ import { loadStoreKey, markMoved, type ObjectStore, openObjectStore, readKeyRing
 import { startMinioServer } from "@patina/checkpoint/testing";
 import { API } from "@patina/contract";
 import { readCredentialsFile, readEnvironmentFile } from "@patina/provisioning";
-import { buildRelease, type Fleet, type Host, needsRelease, outputOf, runPatina } from "@patina/testkit";
+import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { startQuietFleet } from "../testing/fleets.ts";
 import { put, WITHIN_MS } from "../testing/replicas.ts";
@@ -18,8 +18,7 @@ import { machineIds } from "../testing/workers.ts";
 
 vi.setConfig({ testTimeout: 400_000, hookTimeout: 400_000 });
 
-const RELEASE = "6f3983d82";
-const NEEDS = needsAll(needs("minio"), needsRelease(RELEASE));
+const NEEDS = needsAll(needs("minio"), needsRelease(LAST_RELEASE));
 
 let minio: Awaited<ReturnType<typeof startMinioServer>> | undefined;
 let fleet: Fleet;
@@ -28,7 +27,7 @@ let fra: Host;
 let shared: ObjectStore;
 let own: ObjectStore;
 let bundles: string;
-/** By region, the checkpoint that 0.5.0 took of the row `early`. */
+/** By region, the checkpoint that the last release took of the row `early`. */
 const early = new Map<Host, string>();
 
 const moveIad = async (...flags: string[]) => moveStore(fleet, own.url, "--region", "iad", ...flags);
@@ -57,7 +56,7 @@ async function start(): Promise<void> {
       .match(/^aws_.*/gm)
       ?.slice(0, 2) ?? [];
   writeFileSync(profiles, ""); // No process may find the bucket's key by itself.
-  const release = buildRelease(RELEASE);
+  const release = buildRelease(LAST_RELEASE);
   fleet = await startQuietFleet(
     { global: 1, iad: 1, fra: 1 },
     {},
@@ -85,13 +84,10 @@ afterAll(async () => {
 describe("the move", NEEDS, () => {
   beforeAll(start);
 
-  test("wrong credentials, an agent of 0.5.0 and an absent host move nothing", async () => {
+  test("wrong credentials and an absent host move nothing", async () => {
     expect(await moveIad("--credentials", join(fleet.dir, "wrong.env"))).toSatisfy(failure("object-store-"));
-    expect(await moveIad("--credentials", join(fleet.dir, "iad.env"))).toSatisfy(
-      failure("cannot switch stores: iad-1"),
-    );
     await iad.stop();
-    expect(await moveIad()).toSatisfy(failure("may not be upgraded"));
+    expect(await moveIad("--credentials", join(fleet.dir, "iad.env"))).toSatisfy(failure("do not answer"));
     expect([await shared.list("v1/iad/moved/"), await own.list("v1/")]).toEqual([[], []]);
     await outputOf(released("fleet", "list"));
     cpSync(directoryOf(fleet), join(fleet.dir, "old-directory"), { recursive: true });
@@ -127,11 +123,10 @@ describe("the move", NEEDS, () => {
     expect((await loadStoreKey(own, ownKey))?.key).not.toEqual((await loadStoreKey(shared, sharedKey))?.key);
   });
 
-  test("an outdated directory and the command of 0.5.0 fail, instead of using the shared store", async () => {
+  test("an outdated directory fails, instead of using the shared store", async () => {
     expect(await fleet.patina(...restoreOf(iad), "--fleet", join(fleet.dir, "old-directory"))).toSatisfy(
       failure("object-store-moved"),
     );
-    expect(await released("fleet", "renew", "--out", join(fleet.dir, "released"))).toSatisfy(failure("config-invalid"));
   });
 });
 

@@ -3,11 +3,11 @@ import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
-import { buildRelease, type Fleet, type Host, needsRelease, outputOf, patinaCommand, until } from "@patina/testkit";
+import { type Fleet, type Host, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
 import { expectFinding, untilCheckpointed } from "../testing/restores.ts";
-import { KINDS, SchemaTable, unplannedExits, type Way } from "../testing/schema-table.ts";
+import { KINDS, SchemaTable, type Way } from "../testing/schema-table.ts";
 
 const WAYS: readonly Way[] = ["empty disk", "restore", "rollback", "--source"];
 const REBUILD = ["region", "restore", "--global", "--from", "regions"];
@@ -53,11 +53,10 @@ describe.each([
   test.each(ways)("%s, with an applied schema", async (way) => expectRestored(way));
 });
 
-async function fleetWithDomains(release?: string): Promise<{ fleet: Fleet; router: Host }> {
+async function fleetWithDomains(): Promise<{ fleet: Fleet; router: Host }> {
   const fleet = await startQuietFleet({ global: 1, iad: 1 });
   onTestFinished(async () => fleet.stop());
   const router = fleet.host("global-1");
-  if (release !== undefined) await router.downgrade(release);
   const file = join(fleet.dir, "global.sql");
   writeFileSync(file, (await router.client.call(API.getSchema)).sql + DOMAINS);
   await outputOf(fleet.patina("schema", "apply", file, "--global"));
@@ -88,47 +87,7 @@ describe("a rebuilt index", () => {
     expect([status, stderr]).toEqual([0, expect.stringContaining("LOSE your tables domains: no copy of them is left")]);
     await untilConsistent(fleet);
   });
-
-  test("keeps the tables of a router of 0.4.0", needsRelease("00e4f0f2"), async () => {
-    const { fleet, router } = await fleetWithDomains(buildRelease("00e4f0f2"));
-    await outputOf(fleet.patina(...REBUILD));
-    expect([await domainsAt(router), unplannedExits(router)]).toEqual([["a"], []]);
-  });
-
-  test("that 0.4.0 wrote without a table's rows opens, and they return", needsRelease("00e4f0f2"), async () => {
-    const release = buildRelease("00e4f0f2");
-    const { fleet, router } = await fleetWithDomains(release);
-    const { id } = await router.client.call(API.createCheckpoint);
-    const earlier = router.startService("rebuild", patinaCommand(release, ...REBUILD), fleet.env);
-    await until("the router of 0.4.0 cannot start", () => router.log().includes("schema-destructive"), 120_000);
-    await earlier.kill();
-
-    await router.upgrade();
-    expect(await domainsAt(router)).toEqual([]);
-    await expectFinding(router, "lack domains");
-    await outputOf(fleet.patina("region", "restore", "--global", "--from", id, "--replace"));
-    expect(await domainsAt(router)).toEqual(["a"]);
-  });
 });
-
-test(
-  "the plan names agents of 0.4.0 that would not start with the restored schema",
-  needsRelease("00e4f0f2"),
-  async () => {
-    const fleet = await startQuietFleet({ iad: 1 });
-    onTestFinished(async () => fleet.stop());
-    const host = fleet.host("iad-1");
-    const [file, { sql }] = [join(fleet.dir, "schema.sql"), await host.client.call(API.getSchema)];
-    writeFileSync(file, sql + DOMAINS);
-    host.configure({ "schema.paths": [file] });
-    await host.downgrade(buildRelease("00e4f0f2"));
-    const { id } = await host.client.call(API.createCheckpoint);
-    writeFileSync(file, sql);
-    await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "domains"));
-    const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", id, "--dry-run");
-    expect(stderr).toContain("iad-1: agents of 0.4.0 or earlier will NOT START if their schema files lack part of");
-  },
-);
 
 test("a table that files have added since the last base is part of the restored schema", async () => {
   const fleet = await startQuietFleet({ iad: 1 }, SCHEDULED);

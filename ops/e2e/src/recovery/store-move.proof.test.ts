@@ -1,16 +1,15 @@
-/** Moves with a real S3 server, and with the files and the command of 84c443d, which knows no moves. */
-import { appendFileSync, copyFileSync, readdirSync, readFileSync } from "node:fs";
+/** A fleet moves between the buckets of a real S3 server. */
+import { appendFileSync, copyFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs } from "@patina/base/testing";
 import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { openObjectStore } from "@patina/checkpoint";
-import { buildRelease, needsRelease, outputOf, runPatina, until } from "@patina/testkit";
+import { outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.ts";
 import { expectRows, put } from "../testing/replicas.ts";
 import { untilCheckpointed } from "../testing/restores.ts";
-import { upgradeAtOnce } from "../testing/upgrades.ts";
-import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.ts";
+import { directoryOf, failure, moveStore, storeAt, takeBase } from "../testing/stores.ts";
 
 const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
 
@@ -81,37 +80,5 @@ test(
     await fleet.startAgents("iad");
     await expectRows(fleet, [...written, "after-the-move"]);
     await outputOf(fleet.patina("verify", "--all", "--within", "60"));
-  },
-);
-
-test(
-  "the directory and encrypted store of 84c443d move after the upgrade, and that release then refuses the former store",
-  { ...needsRelease("84c443d"), timeout: 600_000 },
-  async () => {
-    const release = buildRelease("84c443d");
-    const fleet = await startQuietFleet({ iad: 2 }, {}, { release, madeBy: release });
-    onTestFinished(async () => fleet.stop());
-    const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
-    const [sealed, next, key] = [storeUrl(fleet, "sealed"), storeUrl(fleet, "next"), join(fleet.dir, "key.json")];
-    const earlier = async (keyFile: string, ...args: string[]) =>
-      runPatina(args, { ...fleet.env, PATINA_CHECKPOINT_KEY_FILE: keyFile }, release);
-    await outputOf(earlier(key, "checkpoint", "keygen", key, "--encrypt"));
-    for (const host of [first, second]) await host.restart({ "checkpoint.store": sealed, "checkpoint.key_file": key });
-    await put(first, ["a"]);
-    const old = await takeBase(first);
-
-    await upgradeAtOnce(fleet);
-    await until("the key has more records", () => readdirSync(join(fleet.dir, "sealed/sealing")).length > 1);
-    await takeBase(second);
-    expect(await moveStore(fleet, next)).toSatisfy(failure(`uses ${sealed}, but the fleet's directory says`));
-    await outputOf(fleet.patina("fleet", "init", "--region", "iad", "--checkpoints", sealed, "--checkpoint-key", key));
-    await fleet.deliver(await outputOf(moveStore(fleet, next, "--encrypt")));
-
-    const newKey = join(directoryOf(fleet), "checkpoint-key.json");
-    expect(await earlier(key, ...RESTORE, "--store", sealed)).toSatisfy(failure("moved-"));
-    expect(await runPatina(["checkpoint", "list", next, "--key-file", key])).toMatchObject({ status: 38 });
-    await outputOf(earlier(newKey, "checkpoint", "verify", old));
-    await outputOf(fleet.patina(...RESTORE, "--fleet", directoryOf(fleet)));
-    await expectRestoredRows(fleet, ["a"]);
   },
 );

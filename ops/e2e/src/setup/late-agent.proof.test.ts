@@ -1,11 +1,10 @@
 /** Under real systemd, a worker comes back by itself after a late start of its agent, and after the package is installed again. */
-import { execFileSync } from "node:child_process";
 import { needs, needsAll } from "@patina/base/testing";
-import { CHECKOUT, needsRelease, needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
+import { needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
+import { packScripts } from "../testing/script-packages.ts";
 
-const RELEASED = "00e4f0f2";
-const NEEDS = needsAll(needs("git"), needsRelease(RELEASED), needsSystemdHosts());
+const NEEDS = needsAll(needs("xz"), needsSystemdHosts());
 /** The first run downloads Debian. */
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 const WITHIN_MS = 60_000;
@@ -14,28 +13,16 @@ const GIVES_UP_WITHIN_MS = 240_000;
 const [AGENT, REGISTRAR, DRAIN] = ["patina-regional@iad", "patina-register@iad", "patina-drain@iad"];
 const env = { PATINA_IDENTITY: "/root/patina-fleet/operator", PATINA_FLEET: "/root/patina-fleet" };
 
-/** Builds a package with the real scripts and units from the directory `$1`. Its programs are those of the checkout. */
-const PACK = String.raw`pack() {
-  mkdir -p "$2"/{DEBIAN,lib/systemd/system,usr/lib/patina/package}
-  cp "$1"/debian/{postinst,prerm,postrm} "$2/DEBIAN"
-  cp "$1"/systemd/*.service "$2/lib/systemd/system"
-  printf 'Package: patina\nVersion: %s\nArchitecture: all\nMaintainer: Patina\nDescription: Patina\n' "$2" >"$2/DEBIAN/control"
-  chmod -R u=rwX,go=rX "$2" && dpkg-deb --build "$2" "$2.deb"
-}`;
-
 /** A worker that has joined with the package of 0.4.0, and has then been upgraded. */
 async function upgradedWorker(): Promise<SystemdHost> {
   const hosts = await SystemdHosts.start(["iad-1"]);
   onTestFinished(async () => hosts.stop());
   const host = hosts.host("iad-1");
-  const released = execFileSync("git", ["archive", RELEASED, "infra/debian", "infra/systemd"], { cwd: CHECKOUT });
-  await host.run("base64 --decode | tar --extract", { input: released.toString("base64") });
-  await host.run(`${PACK}
-    pack infra 1 && pack /opt/patina/infra 2
-    dpkg --install 1.deb
+  await packScripts(host, "00e4f0f2");
+  await host.run(`dpkg --install 1.deb
     mkdir /srv/services && echo 'name = "web"' >/srv/services/web.toml
-    patina fleet init iad
-    patina fleet add iad iad-1 --address ${host.address}
+    patina fleet init --region iad
+    patina fleet add iad-1 --region iad --address ${host.address}
     patina join iad-1.machine --register '--services /srv/services'
     systemctl start ${DRAIN}
     dpkg --install 2.deb`);

@@ -1,20 +1,14 @@
 /** Fleets that were set up with a released Debian package and a shared directory are upgraded, and then reconfigured. */
 import { needs, needsAll } from "@patina/base/testing";
-import { LAST_RELEASE, manualBlocks, needsRelease, needsSystemdHosts, type Release } from "@patina/testkit";
-import { expect, test } from "vitest";
+import { LAST_RELEASE, manualBlocks, needsRelease, needsSystemdHosts, SystemdHosts } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
 import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.ts";
+import { packScripts, unpackAt } from "../testing/script-packages.ts";
 
-const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsSystemdHosts());
+const NEEDS = needsAll(needs("git", "dpkg-shlibdeps", "xz"), needsRelease(LAST_RELEASE), needsSystemdHosts());
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 /** Running agents can move to this directory, because their units may always write there. */
 const MOUNT_NEXT_STORE = "mount --mkdir --bind /mnt/shared/next /var/lib/patina-checkpoints";
-
-/**
- * These are included for what they leave behind. Both leave keys that the socket's group can read, and version 0.4.0 also
- * leaves unnamed routers, older units and private files in the store.
- */
-const OLDER_RELEASES: readonly Release[] = ["6f3983d82", "00e4f0f2"];
-const RELEASES = [LAST_RELEASE, ...OLDER_RELEASES];
 
 const AS_APPLICATION = "runuser -u application --";
 /** Lists the files that a member of the socket's group can change, or can read although they may hold a secret. */
@@ -27,7 +21,6 @@ const OPEN_TO_APPLICATION = `cd / && find /etc/patina /var/lib/patina ! -type s 
 async function expectOnlySocket(site: DebianSite, name: string): Promise<void> {
   const host = site.host(name);
   expect(await host.run(OPEN_TO_APPLICATION)).toBe("");
-  // Routers that 0.4.0 has set up may have no socket.
   if (name.startsWith("iad"))
     await host.run(
       `${AS_APPLICATION} curl -fsS --unix-socket /var/lib/patina/iad/api.sock http://localhost/v1/members`,
@@ -37,17 +30,17 @@ async function expectOnlySocket(site: DebianSite, name: string): Promise<void> {
 let built: Promise<string> | undefined;
 
 /** A host's name begins with its cluster. */
-async function upgradedFleet(release: Release, ...names: string[]): Promise<DebianSite> {
-  const packages = [await releasedPackage(release), await (built ??= presentPackage())];
+async function upgradedFleet(...names: string[]): Promise<DebianSite> {
+  const packages = [await releasedPackage(), await (built ??= presentPackage())];
   const site = await DebianSite.start(...names);
   const [released, present] = packages.map((file, n) => site.hosts.share(file, `${n}.deb`));
   const [onHost, onLaptop, once] = manualBlocks("operate/backups#Using a shared directory", "sh");
   await site.laptop.run(`apt-get install -y ${released}\n${onLaptop}${once}`, { env: { OPERATOR } });
   await site.laptop.run(`install --directory --mode 2770 --group patina-store /mnt/shared/next\n${MOUNT_NEXT_STORE}`);
-  await site.run("patina fleet init iad --checkpoints file:///mnt/shared/patina");
+  await site.run("patina fleet init --region iad --checkpoints file:///mnt/shared/patina");
   for (const name of names) {
     await site.host(name).run(`apt-get install -y ${released}\n${onHost}${MOUNT_NEXT_STORE}`);
-    await site.run(`patina fleet add ${name.replace(/-\d$/, "")} ${name} --address ${name}.internal
+    await site.run(`patina fleet add ${name} --region ${name.replace(/-\d$/, "")} --address ${name}.internal
       ssh root@${name}.internal 'umask 077; patina join -' <${name}.machine`);
   }
   await site.run(
@@ -57,8 +50,6 @@ async function upgradedFleet(release: Release, ...names: string[]): Promise<Debi
   for (const name of names) {
     const host = site.host(name);
     await host.run("useradd --groups patina application");
-    const openBefore: unknown = OLDER_RELEASES.includes(release) ? expect.stringContaining("member.key") : "";
-    expect(await host.run(OPEN_TO_APPLICATION)).toEqual(openBefore);
     await host.run(`apt-get install -y ${present}`);
     // The released agent is still running.
     await expectOnlySocket(site, name);
@@ -82,11 +73,11 @@ async function rotateAndMove(site: DebianSite, ...clusters: string[]): Promise<v
   await site.eventually("patina status");
 }
 
-test.each(RELEASES)(
-  "a router of %s keeps its host and user, and a second one joins the worker's host",
+test(
+  "a router of the last release keeps its host and user, and a second one joins the worker's host",
   LONG,
-  async (release) => {
-    const site = await upgradedFleet(release, "global-1", "iad-1");
+  async () => {
+    const site = await upgradedFleet("global-1", "iad-1");
     await site.run("patina checkpoint create --global");
     await site.host("iad-1").run("echo SECRET=1 >/etc/patina/iad.env");
     await site.run("patina fleet add router-2 --global --address iad-1.internal --ssh");
@@ -105,11 +96,11 @@ test.each(RELEASES)(
   },
 );
 
-test.each(RELEASES)(
-  "a region of %s without routers becomes standalone, and enrols and removes a host",
+test(
+  "a region of the last release without routers becomes standalone, and enrols and removes a host",
   LONG,
-  async (release) => {
-    const site = await upgradedFleet(release, "iad-1", "iad-2");
+  async () => {
+    const site = await upgradedFleet("iad-1", "iad-2");
     const lookup = (name: string): string =>
       `ssh root@${name}.internal curl -s --unix-socket /var/lib/patina/iad/api.sock http://localhost/v1/apps/none/endpoints`;
     expect(await site.run(lookup("iad-1"))).toContain("unknown");
@@ -138,5 +129,26 @@ test.each(RELEASES)(
     await site.eventually(lookup("iad-2"), /absent/);
     await host.run("systemctl is-active patina-register@iad");
     for (const name of ["iad-1", "iad-2"]) await expectOnlySocket(site, name);
+  },
+);
+
+// These releases left keys that the socket's group can read. Each recording is from a worker under a real systemd.
+test.each(["00e4f0f2", "6f3983d82"] as const)(
+  "an upgrade closes the files that %s has left open",
+  LONG,
+  async (release) => {
+    const hosts = await SystemdHosts.start(["iad-1"]);
+    onTestFinished(async () => hosts.stop());
+    const host = hosts.host("iad-1");
+    await packScripts(host, release);
+    await host.run("dpkg --install 1.deb && useradd --groups patina application");
+    await unpackAt(host, `${release}-installed`, "--directory /");
+    expect(await host.run(OPEN_TO_APPLICATION)).toContain("member.key");
+
+    await host.run("dpkg --install 2.deb");
+    expect(await host.run(OPEN_TO_APPLICATION)).toBe("");
+    await host.run(
+      "runuser -u patina -- test -r /etc/patina/tls/iad/member.key -a -w /var/lib/patina/iad/node/state.db",
+    );
   },
 );

@@ -9,8 +9,8 @@ import {
   CHECKOUT,
   type CommandResult,
   expectThat,
+  LAST_RELEASE,
   outputOf,
-  type Release,
   Runbook,
   runCommand,
   type Software,
@@ -23,23 +23,17 @@ import { onTestFinished } from "vitest";
 export const OPERATOR = "alice";
 export const SETTLES_WITHIN_MS = 120_000;
 const BUCKET_URL = "http://laptop.internal:9000";
-/** Earlier releases build their package with the first compiler and libraries that they find, but it must run on Debian. */
+/** The last release builds its package with the first compiler and libraries that it finds, but the package must run on Debian. */
 const DEBIAN_TOOLCHAIN = ["CC=/usr/bin/gcc", "CXX=/usr/bin/g++", `LD_LIBRARY_PATH=/usr/lib/${machine()}-linux-gnu`];
 
-/**
- * A script for the release step `deb`, without the tools that the other steps need. Releases before 0.6.0 name no exact
- * version of Node.js, and those before 0.7.0 have no `pinnedNode`.
- */
-function packScript(release: Release): string {
-  return `import { mkdtempSync } from "node:fs";
-import * as nodes from "./ops/dev/release/nodes.mjs";
-import { layOutDebian, packDebian } from "./ops/dev/release/${release === "00e4f0f2" ? "packages" : "debian"}.mjs";
+/** The release step `deb`, without the tools that the other steps need. */
+const PACK_SCRIPT = `import { mkdtempSync } from "node:fs";
+import { layOutDebian, packDebian } from "./ops/dev/release/debian.mjs";
+import { pinnedNode } from "./ops/dev/release/nodes.mjs";
 import { packNpm } from "./ops/dev/release/packages.mjs";
 import { out } from "./ops/dev/release/run.mjs";
-const node = nodes.pinnedNode?.(process.arch, mkdtempSync(out + "/pinned-") + "/node")
-  ?? await nodes.prepareNode(nodes.PACKAGED_NODE?.version ?? "24");
+const node = pinnedNode(process.arch, mkdtempSync(out + "/pinned-") + "/node");
 packDebian(layOutDebian(packNpm(), node), 1, out);`;
-}
 
 function packageIn(checkout: string): string | undefined {
   const dir = join(checkout, "release");
@@ -55,11 +49,11 @@ export async function presentPackage(): Promise<string> {
   return must(packageIn(CHECKOUT), "the Debian package");
 }
 
-export async function releasedPackage(release: Release): Promise<string> {
-  const dir = buildRelease(release);
-  const script = [process.execPath, "--input-type=module", "-e", packScript(release)];
+export async function releasedPackage(): Promise<string> {
+  const dir = buildRelease(LAST_RELEASE);
+  const script = [process.execPath, "--input-type=module", "-e", PACK_SCRIPT];
   if (packageIn(dir) === undefined) await outputOf(runCommand("env", ["-C", dir, ...DEBIAN_TOOLCHAIN, ...script]));
-  return must(packageIn(dir), `the Debian package of ${release}`);
+  return must(packageIn(dir), `the Debian package of ${LAST_RELEASE}`);
 }
 
 /** Points a command of the manual at the bucket of `startBucket`. */

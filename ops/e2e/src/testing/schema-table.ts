@@ -234,7 +234,7 @@ async function expectAgent(host: Host, { kind, rows, hasExtra, severity }: Expec
 }
 
 /** Agents follow a restore by exiting. */
-export function unplannedExits({ failures }: Host): string[] {
+function unplannedExits({ failures }: Host): string[] {
   return failures.filter((words) => !words.includes("generation-over"));
 }
 

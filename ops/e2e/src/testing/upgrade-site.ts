@@ -1,6 +1,6 @@
 /** Three Debian hosts that run the last release's package, and the packages and traffic with which an upgrade is tried. */
 import { must } from "@patina/base";
-import { type CommandResult, expectThat, LAST_RELEASE, manualBlocks } from "@patina/testkit";
+import { type CommandResult, expectThat, manualBlocks } from "@patina/testkit";
 import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "./debian-site.ts";
 import { firstFile } from "./first-steps.ts";
 
@@ -53,7 +53,7 @@ export class UpgradeSite {
 
   /** The last release sets the fleet up. The workstation then gets the present command. */
   static async start({ hasRouters }: { hasRouters: boolean }): Promise<UpgradeSite> {
-    const files = [await releasedPackage(LAST_RELEASE), await (built ??= presentPackage())];
+    const files = [await releasedPackage(), await (built ??= presentPackage())];
     const site = await DebianSite.start(...HOSTS);
     const copy = async (file: string): Promise<string> =>
       site.run(`name=$(dpkg-deb --show --showformat 'patina_\${Version}_\${Architecture}.deb' ${file})

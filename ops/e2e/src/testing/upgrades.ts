@@ -1,14 +1,5 @@
-/** The upgrade from the last release under requests, the upgrade from older ones with all agents stopped, and the way back. */
-import {
-  buildRelease,
-  Fleet,
-  type Host,
-  Observer,
-  outputOf,
-  type Release,
-  runPatina,
-  untilJoined,
-} from "@patina/testkit";
+/** The upgrade from the last release under requests, and the way back. */
+import { buildRelease, Fleet, Observer, outputOf, type Release, runPatina, untilJoined } from "@patina/testkit";
 import { expect, onTestFinished } from "vitest";
 import { startQuietFleet, untilConsistent } from "./fleets.ts";
 import { expectRows, idsOf, put, remove, WITHIN_MS } from "./replicas.ts";
@@ -43,13 +34,6 @@ export async function expectUpgrade(commit: Release): Promise<void> {
   await fleet.loseDisks("iad");
   await fleet.startAgents("iad");
   await expectRows(fleet, rolling.written);
-}
-
-/** Stops every agent, and then starts today's agents on the files that they have left. */
-export async function upgradeAtOnce(fleet: Fleet, hosts: readonly Host[] = fleet.hosts()): Promise<void> {
-  await Promise.all(fleet.hosts().map(async (host) => host.stop()));
-  fleet.upgradeCommand();
-  await Promise.all(hosts.map(async (host) => host.upgrade()));
 }
 
 /** This release goes on with today's files after a crash, and restores today's checkpoint. */

@@ -1,13 +1,13 @@
 /** What real agents of one region cost: idle, and for each change that another one writes. */
 import { setTimeout as delay } from "node:timers/promises";
-import { Fleet } from "@patina/testkit";
+import { Fleet, LAST_RELEASE } from "@patina/testkit";
 import { MachinePuts } from "../../machine-puts.ts";
 import { type Cost, costOf } from "../../meters/cost.ts";
 import { closedLoopRate, pacedLatencies } from "../../pacing.ts";
 import { type Figure, figure, figureAlone } from "../../report.ts";
 import { interleave } from "../../rounds.ts";
 import type { SuiteOptions } from "../suite.ts";
-import { BASELINE, besideRelease, regionOf, type Release, releases, TODAY } from "./releases.ts";
+import { besideRelease, regionOf, type Release, releases, TODAY } from "./releases.ts";
 
 const PER_SECOND = 500;
 const IN_FLIGHT = 64;
@@ -43,7 +43,7 @@ export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[
       all.map(({ idle }) => [idle.wakeUps / idle.seconds]),
     ),
     figureAlone({ name: "3 idle agents: memory (RSS)", unit: "MiB", values: memory }, { of: "value", atMost: 75 }),
-    ...(earlierMemory ? [figure({ name: `the same, ${BASELINE}`, unit: "MiB", values: earlierMemory })] : []),
+    ...(earlierMemory ? [figure({ name: `the same, ${LAST_RELEASE}`, unit: "MiB", values: earlierMemory })] : []),
     ...besideRelease("a change at 500/s from one writer: a receiver's processor", "ms", perChange("cpuMs", 1), noWorse),
     ...besideRelease(
       "a change at 500/s from one writer: a receiver's disk",

@@ -26,10 +26,7 @@ export function scaleIn(scene: Scene, rng: Rng): Happening {
     ledger.mayLose((host) => hosts.includes(host), sinceMs);
   };
   const end = async (): Promise<void> => {
-    for (const { name } of hosts) {
-      await patina(scene, "workers", "remove", name);
-      await patina(scene, "fleet", "remove", name, "--region", region);
-    }
+    for (const { name } of hosts) await patina(scene, "workers", "remove", name, "--revoke", "--region", region);
     for (const old of hosts) {
       const fresh = await addHost(scene, region);
       await takeOver(

@@ -32,7 +32,6 @@ export async function autoscale(scene: Scene, rng: Rng): Promise<void> {
   await services.kill(old);
   await scene.calm(); // A disk that is thrown away behind a cut takes its last writes along.
   await removeHost(scene, old);
-  await patina(scene, "workers", "remove", old.name);
 }
 
 /** A new worker starts its services, and machines in place of these. */
@@ -75,9 +74,7 @@ export async function replaceRouters(scene: Scene): Promise<void> {
     // The guide waits a minute for this.
     for (const worker of fleet.workers)
       await until(`${worker.name} knows ${fresh.name}`, async () => knows(worker, fresh), WITHIN_MS);
-    const { node } = await old.digest();
     await removeHost(scene, old);
-    await patina(scene, "members", "evict", node, "--global");
     await proxy?.reload();
   }
 }
@@ -113,7 +110,7 @@ async function removeHost(scene: Scene, host: Host): Promise<void> {
   const credential = credentials.certificate(`host ${host.name}`, host.cluster, join(host.tlsDir, "member"));
   await credentials.untilAccepted(credential);
   await fleet.discard(host);
-  await patina(scene, "fleet", "remove", host.name, ...whereIs(host.cluster));
+  await patina(scene, "workers", "remove", host.name, "--revoke", ...whereIs(host.cluster));
   credentials.expectRefused(credential);
 }
 

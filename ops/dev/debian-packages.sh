@@ -5,6 +5,7 @@ set -euo pipefail
 packages=(python3 python3-venv make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
   vde-switch vde-wirefilter # delay packets without netem
+  xz-utils                  # the recorded fleets of earlier releases
   e2fsprogs mount perl-base # ext4 images whose power is cut
   prometheus                # promtool
   haproxy caddy nginx-light # proxies that follow the DNS

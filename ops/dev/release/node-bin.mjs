@@ -2,25 +2,16 @@
  * Prints the directory that has a Node.js binary, and downloads that binary if necessary.
  *
  *   node-bin.mjs packaged   the Node.js in today's packages
- *   node-bin.mjs legacy     the Node.js for releases before 0.6.0, after compiling SQLite for it
  *   node-bin.mjs own        nothing, since the directory of the running Node.js may have programs that must not come first
  */
 import { join } from "node:path";
-import { takeTurn } from "../build/turn.mjs";
-import { prepareLegacySqlite } from "./legacy-sqlite.mjs";
-import { fetchNode, KIND, LEGACY_NODE, PACKAGED_NODE } from "./nodes.mjs";
-import { out, root, run } from "./run.mjs";
+import { fetchNode, KIND, PACKAGED_NODE } from "./nodes.mjs";
+import { out, run } from "./run.mjs";
 
 const OWN = "";
 
 async function binOf(choice) {
   if (choice === "own") return OWN;
-  if (choice === "legacy") {
-    await takeTurn(root); // Two compiles would share one directory.
-    const node = fetchNode(LEGACY_NODE);
-    await prepareLegacySqlite(node);
-    return join(node, "bin");
-  }
   if (choice !== "packaged") throw new Error(`PATINA_TEST_NODE must be "packaged" or "own", not "${choice}".`);
   if (!(KIND in PACKAGED_NODE.checksums)) {
     process.stderr.write(`Patina has no packages for ${KIND}, so this run uses your Node.js ${process.version}.\n`);

@@ -8,8 +8,6 @@ import { out, run } from "./run.mjs";
 export const NODES = ["26.0.0", "latest"];
 /** The published client runs inside its users' programs, which must not have to change their runtime for it. */
 export const OLDEST_CLIENT_NODE = "20.19.0";
-/** Releases before 0.6.0 were tested on this version, and reset new connections on later ones. */
-export const LEGACY_NODE = "20.20.2";
 /**
  * The Node.js of the slow tests, the proofs and the benchmarks, and of packages that are built without `--node`. A
  * volunteer repackages these binaries for npm, and the checksums only identify that copy. To update it:

@@ -2,7 +2,10 @@
 import { join } from "node:path";
 import type { HistoryChange } from "@patina/endpoints";
 
-/** `name` is a release's commit. For a special state, a hyphen and the state's name follow. */
+/**
+ * `name` is a release's commit. For a special state, a hyphen and the state's name follow. The code that made the older
+ * recordings and the special states is in this directory's history.
+ */
 export function archiveOf(name: string): string {
   return join(import.meta.dirname, "recorded", `${name}.tar.xz`);
 }

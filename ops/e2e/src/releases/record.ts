@@ -1,20 +1,18 @@
-/** Records released fleets: `node ops/e2e/src/releases/record.ts NAME…`, where each name is that of an archive. */
-import { mkdtempSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** Records a fleet of `LAST_RELEASE`, once that release is published: `node ops/e2e/src/releases/record.ts`. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { buildRelease, CHECKOUT, runInSandbox } from "@patina/testkit";
-import { build } from "rolldown";
+import { buildRelease, LAST_RELEASE, needsRecordings, runInSandbox } from "@patina/testkit";
+import { archiveOf } from "./facts.ts";
 
-// Releases before 0.6.0 run on Node.js 20, which strips no types.
-const outfile = join(mkdtempSync(join(tmpdir(), "patina-preload-")), "preload.mjs");
-const input = join(CHECKOUT, "ops/testkit/src/loopback/preload.ts");
-await build({ input, platform: "node", output: { file: outfile } });
-process.env["TESTKIT_PRELOAD"] = outfile;
-
-for (const name of process.argv.slice(2)) {
-  // A build needs the registry, which the sandbox does not reach.
-  const release = buildRelease(name.replace(/-.*/, ""));
-  const status = await runInSandbox(join(import.meta.dirname, "record.child.ts"), [name, release], false);
-  process.stdout.write(`${name}: ${status === 0 ? "recorded" : "FAILED"}\n`);
-  if (status !== 0) process.exitCode = status;
+const archive = archiveOf(LAST_RELEASE);
+const obstacle = existsSync(archive)
+  ? `${archive} exists, and must never be replaced. Point LAST_RELEASE to the new release first.`
+  : needsRecordings().meta.skipReason;
+if (obstacle !== undefined) {
+  process.stderr.write(`Cannot record ${LAST_RELEASE}: ${obstacle}\n`);
+  process.exit(2);
 }
+// A build needs the registry, which the sandbox does not reach.
+const release = buildRelease(LAST_RELEASE);
+process.exitCode = await runInSandbox(join(import.meta.dirname, "record.sandboxed.ts"), [release], false);
+if (process.exitCode === 0) process.stdout.write(`recorded ${archive}\n`);

@@ -15,8 +15,7 @@ import type { NameServer } from "../network/name-server.ts";
 import { RealNetwork } from "../network/real-network.ts";
 import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.ts";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.ts";
-import { CHECKOUT, nodeOf, patinaIn } from "../processes/programs.ts";
-import { isEarlyRelease } from "../processes/releases.ts";
+import { CHECKOUT, patinaIn } from "../processes/programs.ts";
 import { until } from "../until.ts";
 import { type Duration, GLOBAL, Host, msOf } from "./host.ts";
 import { actAsOperator, forgetAgent } from "./identity.ts";
@@ -203,7 +202,7 @@ export class Fleet {
 
   /** Runs `patina` as the operator. */
   readonly patina = async (...args: readonly string[]): Promise<CommandResult> =>
-    runCommand(nodeOf(this.installed), [SHORT_LIVED, patinaIn(this.installed), ...args], {
+    runCommand(process.execPath, [SHORT_LIVED, patinaIn(this.installed), ...args], {
       ...QUICK_START,
       ...this.env,
     });
@@ -222,10 +221,7 @@ export class Fleet {
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */
   async install(cluster: string, options: HostOptions = {}): Promise<Host> {
     const host = this.#newHost(cluster, options);
-    // Version 0.1.0 refuses keys that it does not know, and its workers have no DNS.
-    const unknown = { "api.signed_operators": undefined, ...(cluster === GLOBAL ? {} : { dns: undefined }) };
-    const known = isEarlyRelease(options.release ?? this.installed) ? unknown : {};
-    await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
+    await this.#provisioning.join(host, { ...this.#options.settings?.(host), ...options.settings });
     return host;
   }
 

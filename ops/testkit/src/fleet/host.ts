@@ -11,7 +11,7 @@ import type { Computer, FleetNetwork, Ports } from "../fleet-network.ts";
 import { hostNameOf } from "../loopback/names.ts";
 import { Agent } from "../processes/agent.ts";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.ts";
-import { agentCommand, type CommandLine, isNode, patinaCommand } from "../processes/programs.ts";
+import { agentCommand, type CommandLine, patinaCommand } from "../processes/programs.ts";
 import { Service } from "../processes/service.ts";
 import { Registrar } from "./registrar.ts";
 import { type Settings, withSettings } from "./settings.ts";
@@ -333,6 +333,6 @@ export class Host extends Agent {
 
   /** Only Node programs get the host's clock: libfaketime does not work with every allocator. */
   #envOf([program]: CommandLine): Environment {
-    return isNode(program) ? this.env : {};
+    return program === process.execPath ? this.env : {};
   }
 }

@@ -7,8 +7,7 @@ import { WrongClock } from "../sandbox/wrong-clock.ts";
 import { until } from "../until.ts";
 import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.ts";
 
-/** Node.js 20 needs a compiled one. */
-const PRELOAD = new URL(process.env["TESTKIT_PRELOAD"] ?? "./preload.ts", import.meta.url);
+const PRELOAD = new URL("./preload.ts", import.meta.url);
 /** By then every program has read a change. */
 const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 

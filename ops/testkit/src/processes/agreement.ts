@@ -16,9 +16,8 @@ export async function untilJoined(agents: readonly Agent[], withinMs = WITHIN_MS
 /** Waits until each agent of a region knows all of them as workers. A ready agent has recorded only its own name. */
 export async function untilNamed(agents: readonly Agent[]): Promise<void> {
   const knowsAll = async ({ client }: Agent): Promise<boolean> => {
-    // The first release has no workers, and lacks the route.
-    const { workers } = await client.request<{ workers?: { state: string }[] }>("/v1/workers", { accept: [404] });
-    return workers === undefined || workers.filter(({ state }) => state === "up").length >= agents.length;
+    const { workers } = await client.request<{ workers: { state: string }[] }>("/v1/workers");
+    return workers.filter(({ state }) => state === "up").length >= agents.length;
   };
   for (const agent of agents) await until(`${agent.name} knows all workers`, async () => knowsAll(agent), WITHIN_MS);
 }

@@ -5,7 +5,7 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import type { Role } from "@patina/security";
 import { expectThat } from "../until.ts";
-import { agentCommand, CHECKOUT, nodeOf, patinaIn } from "./programs.ts";
+import { agentCommand, CHECKOUT, patinaIn } from "./programs.ts";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -71,7 +71,7 @@ export const QUICK_START: Environment = {
 };
 
 export function startPatina(args: readonly string[], env: Environment = {}, release = CHECKOUT): Started {
-  return startProgram(nodeOf(release), [patinaIn(release), ...args], { ...QUICK_START, ...env });
+  return startProgram(process.execPath, [patinaIn(release), ...args], { ...QUICK_START, ...env });
 }
 
 export async function runPatina(

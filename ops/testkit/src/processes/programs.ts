@@ -1,24 +1,11 @@
 /** Where Patina's built programs are, in this checkout or in the directory of another release. */
-import { existsSync } from "node:fs";
-import { basename, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { Role } from "@patina/security";
 import { YOUNG_HEAP_FLAG } from "@patina/system";
 
 export const CHECKOUT = resolve(import.meta.dirname, "../../../..");
 
 export type CommandLine = readonly [program: string, ...args: string[]];
-
-/** Releases before 0.6.0 have faults on the packaged Node.js, so `buildRelease` links Node.js 20 to this name in them. */
-export const OWN_NODE = "node";
-
-export function nodeOf(release: string): string {
-  const own = join(release, OWN_NODE);
-  return existsSync(own) ? own : process.execPath;
-}
-
-export function isNode(program: string): boolean {
-  return program === process.execPath || basename(program) === OWN_NODE;
-}
 
 export function patinaIn(release: string): string {
   return join(release, "ops/cli/bin/patina.js");
@@ -29,11 +16,11 @@ export const PATINA = patinaIn(CHECKOUT);
 
 /** A command line for the `patina` command of this release. */
 export function patinaCommand(release: string, ...args: readonly string[]): CommandLine {
-  return [nodeOf(release), patinaIn(release), ...args];
+  return [process.execPath, patinaIn(release), ...args];
 }
 
 /** The agent ends with the process that has started it, however that ends. */
 export function agentCommand(role: Role, config: string, release = CHECKOUT): CommandLine {
   const main = join(release, role, "bundle/main.js");
-  return [nodeOf(release), YOUNG_HEAP_FLAG, main, "--config", config, "--exit-with-parent"];
+  return [process.execPath, YOUNG_HEAP_FLAG, main, "--config", config, "--exit-with-parent"];
 }

@@ -1,69 +1,60 @@
-/** Lets a release's agents and commands store each kind of data that they know, and records the fleet. */
-import { execFileSync } from "node:child_process";
+/**
+ * Lets the agents and commands of the release in the given directory store each kind of data that they know, and
+ * records the fleet. If a release stores something new, add a step here, and a field to `Facts`.
+ */
 import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@patina/base";
 import { API } from "@patina/contract";
-import { type Fleet, type Host, outputOf, record, startForRecording, until } from "@patina/testkit";
+import { type Fleet, type Host, LAST_RELEASE, outputOf, record, startForRecording, until } from "@patina/testkit";
 import { enrol } from "../testing/enrolling.ts";
 import { idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.ts";
 import { checkpointAt, untilCheckpointed } from "../testing/restores.ts";
 import { archiveOf, type Facts } from "./facts.ts";
 
-const ORDER = ["b5eda3d", "84c443d", "83e042a2", "00e4f0f2", "6f3983d82", "467b11b62", "e1dc80935"];
 const IAD = ["--region", "iad"];
-export const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, whole INTEGER, fraction REAL, bytes BLOB);";
-export const NOTE_ROWS = `INSERT INTO notes VALUES ('ünï ✓', 9007199254740993, 0.1, x'00ff'), ('empty', NULL, NULL, NULL), ('', -1, 1e300, x'')`;
-export const NOTES_QUERY = "SELECT id, quote(whole), printf('%!.15g', fraction), quote(bytes) FROM notes ORDER BY id";
+const NOTES = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, whole INTEGER, fraction REAL, bytes BLOB);";
+const NOTE_ROWS = `INSERT INTO notes VALUES ('ünï ✓', 9007199254740993, 0.1, x'00ff'), ('empty', NULL, NULL, NULL), ('', -1, 1e300, x'')`;
+const NOTES_QUERY = "SELECT id, quote(whole), printf('%!.15g', fraction), quote(bytes) FROM notes ORDER BY id";
 
 async function run(fleet: Fleet, ...args: readonly string[]): Promise<string> {
   return (await outputOf(fleet.patina(...args))).trim();
 }
 
-export async function recordUsualFleet(commit: string, release: string): Promise<void> {
-  const isSince = (first: string): boolean => ORDER.indexOf(commit) >= ORDER.indexOf(first);
+async function recordFleet(release: string): Promise<void> {
   const fleet = await startForRecording(release, {
-    hosts: { global: 1, iad: isSince("84c443d") ? 1 : 2, fra: 1 },
+    hosts: { global: 1, iad: 1, fra: 1 },
     // Each checkpoint enlarges the recording.
     settings: () => ({ "checkpoint.schedule": "off" }),
-    initFlags: ["6f3983d82", "e1dc80935"].includes(commit) ? ["--encrypt"] : [],
+    initFlags: ["--encrypt"],
   });
   const first = fleet.host("iad-1");
-  const enrolment = isSince("84c443d") ? await enrolSecondHost(fleet) : {};
+  const joinToken = await enrolSecondHost(fleet);
   await writeRows(fleet);
-  const facts: Omit<Facts, "rows" | "checkpoint"> = {
-    ...enrolment,
+  const facts = {
+    joinToken,
     tokens: { kept: await grant(fleet, "kept"), lost: await grant(fleet, "lost") },
-    ...(isSince("84c443d") && (await revokeToken(fleet))),
+    ...(await revokeToken(fleet)),
     moveNotes: await moveMachine(fleet),
     history: await changeMachine(first),
-    ...(isSince("84c443d") && { followed: await followFarApp(fleet) }),
-    ...(isSince("e1dc80935") && { localApps: await declareLocalApps(fleet) }),
+    followed: await followFarApp(fleet),
+    localApps: await declareLocalApps(fleet),
   };
-  if (isSince("84c443d")) await run(fleet, "workers", "drain", "iad-2");
-  await addSpareHost(fleet, isSince("e1dc80935") ? ["--api-port", "9080", "--gossip-port", "9946"] : []);
-  copyUnits(fleet, release);
+  await run(fleet, "workers", "drain", "iad-2");
+  await addSpareHost(fleet);
+  for (const path of ["infra/debian", "infra/systemd"])
+    cpSync(join(release, path), join(fleet.dir, path), { recursive: true });
   await takeCheckpoints(fleet);
-  await record(fleet, archiveOf(commit), {
+  await record(fleet, archiveOf(LAST_RELEASE), {
     ...facts,
-    ...(isSince("83e042a2") && { events: (await first.client.call(API.listEvents)).events }),
+    events: (await first.client.call(API.listEvents)).events,
     rows: { iad: await rowsAt(first, NOTES_QUERY), fra: await rowsAt(fleet.host("fra-1")) },
     checkpoint: await untilCheckpointed(first),
-  } satisfies Facts);
-}
-
-export function copyUnits({ dir }: Fleet, release: string): void {
-  const found = execFileSync("find", ["infra", "-maxdepth", "1", "-name", "debian", "-o", "-name", "systemd"], {
-    cwd: release,
-  });
-  for (const path of String(found).trim().split("\n"))
-    cpSync(join(release, path), join(dir, path), { recursive: true });
+  } satisfies Required<Facts>);
 }
 
 /** The query names the columns, because a later release may add some. */
-export async function rowsAt(
-  { client }: Pick<Host, "client">,
-  ...more: readonly string[]
-): Promise<Facts["rows"][string]> {
+async function rowsAt({ client }: Host, ...more: readonly string[]): Promise<Facts["rows"][string]> {
   const { columns } = await client.query("SELECT * FROM machines");
   const queries = [`SELECT ${columns.join(", ")} FROM machines ORDER BY id`, ...more];
   return Object.fromEntries(
@@ -71,14 +62,14 @@ export async function rowsAt(
   );
 }
 
-async function enrolSecondHost(fleet: Fleet): Promise<Pick<Facts, "joinToken">> {
+async function enrolSecondHost(fleet: Fleet): Promise<string> {
   const signer = fleet.host("iad-1");
   await fleet.addSigner(signer);
-  const { token } = JSON.parse(await run(fleet, "fleet", "token", "iad", "--output", "json")) as { token: string };
+  const { token } = JSON.parse(await run(fleet, "fleet", "token", ...IAD, "--output", "json")) as { token: string };
   const host = fleet.blankHost("iad");
   await outputOf(enrol(host, signer, token));
   await host.start();
-  return { joinToken: token };
+  return token;
 }
 
 /** Leaves rows of both workers, a forgotten deletion and an applied schema. */
@@ -120,7 +111,7 @@ async function grant(fleet: Fleet, name: string): Promise<string> {
   return run(fleet, "token", "create", "--right", "operate", ...IAD);
 }
 
-async function revokeToken(fleet: Fleet): Promise<Pick<Facts, "revokedToken" | "revocations">> {
+async function revokeToken(fleet: Fleet): Promise<Required<Pick<Facts, "revokedToken" | "revocations">>> {
   const revokedToken = await run(fleet, "token", "create", "--right", "read", ...IAD);
   await run(fleet, "revoke", "token", revokedToken, ...IAD);
   await fleet.untilEqual("iad");
@@ -165,9 +156,13 @@ async function declareLocalApps(fleet: Fleet): Promise<string[]> {
 }
 
 /** Leaves an unused join bundle. It comes from a copy of the fleet directory, so that no command waits for this host. */
-async function addSpareHost(fleet: Fleet, flags: readonly string[]): Promise<void> {
+async function addSpareHost(fleet: Fleet): Promise<void> {
   const dir = join(fleet.dir, "spare-fleet");
   cpSync(join(fleet.dir, "patina-fleet"), dir, { recursive: true });
   const out = join(fleet.dir, "spare.machine");
-  await run(fleet, "fleet", "add", "iad", "spare", "--address", "127.0.2.1", ...flags, "--dir", dir, "--out", out);
+  const place = ["--address", "127.0.2.1", "--api-port", "9080", "--gossip-port", "9946"];
+  await run(fleet, "fleet", "add", "spare", ...IAD, ...place, "--dir", dir, "--out", out);
 }
+
+await recordFleet(must(process.argv[2], "the directory of a release"));
+process.exit(0); // The sandbox takes the fleet with it.

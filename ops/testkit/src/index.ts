@@ -12,7 +12,7 @@ export { NO_CHECKPOINTS, openRegion } from "./fleet/open-region.ts";
 export { needsRecordings, record, resume, startForRecording } from "./fleet/recordings.ts";
 export { S3_PROGRAMS } from "./fleet/s3-store.ts";
 export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.ts";
-export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.ts";
+export { NO_CREDENTIALS, type Settings } from "./fleet/settings.ts";
 export { hostNameOf } from "./loopback/names.ts";
 export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.ts";
 export { PROBES } from "./observer/interfaces.ts";

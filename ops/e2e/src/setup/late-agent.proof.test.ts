@@ -1,12 +1,10 @@
 /** Under real systemd, a worker comes back by itself after a late start of its agent, and after the package is installed again. */
-import { needs, needsAll } from "@patina/base/testing";
-import { needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
+import { type SystemdHost, SystemdHosts, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { packScripts } from "../testing/script-packages.ts";
+import { needsScriptPackages, packScripts } from "../testing/script-packages.ts";
 
-const NEEDS = needsAll(needs("xz"), needsSystemdHosts());
 /** The first run downloads Debian. */
-const LONG = { ...NEEDS, timeout: 1_200_000 };
+const LONG = { ...needsScriptPackages(), timeout: 1_200_000 };
 const WITHIN_MS = 60_000;
 /** Longer than one attempt of `workers resume --self`. */
 const GIVES_UP_WITHIN_MS = 240_000;

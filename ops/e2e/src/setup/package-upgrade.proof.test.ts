@@ -1,11 +1,11 @@
 /** Fleets that were set up with a released Debian package and a shared directory are upgraded, and then reconfigured. */
 import { needs, needsAll } from "@patina/base/testing";
-import { LAST_RELEASE, manualBlocks, needsRelease, needsSystemdHosts, SystemdHosts } from "@patina/testkit";
+import { LAST_RELEASE, manualBlocks, needsRelease, SystemdHosts } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { DebianSite, OPERATOR, presentPackage, releasedPackage } from "../testing/debian-site.ts";
-import { packScripts, unpackAt } from "../testing/script-packages.ts";
+import { needsScriptPackages, packScripts, unpackAt } from "../testing/script-packages.ts";
 
-const NEEDS = needsAll(needs("git", "dpkg-shlibdeps", "xz"), needsRelease(LAST_RELEASE), needsSystemdHosts());
+const NEEDS = needsAll(needs("git", "dpkg-shlibdeps"), needsRelease(LAST_RELEASE), needsScriptPackages());
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 /** Running agents can move to this directory, because their units may always write there. */
 const MOUNT_NEXT_STORE = "mount --mkdir --bind /mnt/shared/next /var/lib/patina-checkpoints";

@@ -1,6 +1,7 @@
 /** Debian packages with the real scripts and units of a release, but without programs. */
 import { execFileSync } from "node:child_process";
-import type { Release, SystemdHost } from "@patina/testkit";
+import { needs, needsAll, type SkipOptions } from "@patina/base/testing";
+import { needsSystemdHosts, type Release, type SystemdHost } from "@patina/testkit";
 import { archiveOf } from "../releases/facts.ts";
 
 /** Builds the version `$2` from the directory `$1`. Its units run the programs of the checkout. */
@@ -12,6 +13,10 @@ const PACK = String.raw`pack() {
   printf 'Package: patina\nVersion: %s\nArchitecture: all\nMaintainer: Patina\nDescription: Patina\n' "$2" >"$2/DEBIAN/control"
   chmod -R u=rwX,go=rX "$2" && dpkg-deb --build "$2" "$2.deb"
 }`;
+
+export function needsScriptPackages(): SkipOptions {
+  return needsAll(needs("xz"), needsSystemdHosts());
+}
 
 /** Leaves `1.deb` for this release and `2.deb` for the checkout in root's home directory. */
 export async function packScripts(host: SystemdHost, release: Release): Promise<void> {

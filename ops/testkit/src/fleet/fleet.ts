@@ -13,10 +13,10 @@ import { resolveHostNames } from "../loopback/names.ts";
 import type { Packets } from "../network/drops.ts";
 import type { NameServer } from "../network/name-server.ts";
 import { RealNetwork } from "../network/real-network.ts";
-import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.ts";
+import { untilEqual } from "../processes/agreement.ts";
 import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.ts";
 import { CHECKOUT, patinaIn } from "../processes/programs.ts";
-import { until } from "../until.ts";
+import { untilAcquainted, untilRegionsKnown } from "./acquaintance.ts";
 import { type Duration, GLOBAL, Host, msOf } from "./host.ts";
 import { actAsOperator, forgetAgent } from "./identity.ts";
 import { Machines } from "./machines.ts";
@@ -72,12 +72,8 @@ export class Fleet {
   /** Resolves once all agents are ready and know each other. After a failure, nothing is left. */
   static async start(options: FleetOptions = {}): Promise<Fleet> {
     const dir = mkdtempSync(join(options.under ?? tmpdir(), "patina-fleet-"));
-    const conditions = new ConditionsFile(
-      dir,
-      msOf({ hours: 24 * (options.daysAgo ?? 0) }),
-      options.network !== "bare",
-      options.isTlsFaked,
-    );
+    const behindMs = msOf({ hours: 24 * (options.daysAgo ?? 0) });
+    const conditions = new ConditionsFile(dir, behindMs, options.network !== "bare", options.isTlsFaked);
     const network =
       options.network === "real" ? new RealNetwork(dir, conditions.env) : await Loopback.create(conditions);
     const fleet = new Fleet(dir, network, conditions, options);
@@ -422,11 +418,6 @@ export class Fleet {
     return this.hosts(cluster).filter(({ isWanted }) => isWanted);
   }
 
-  async #untilAcquainted(): Promise<void> {
-    for (const cluster of this.clusters) await untilJoined(this.hosts(cluster));
-    for (const cluster of this.clusters) if (cluster !== GLOBAL) await untilNamed(this.hosts(cluster));
-  }
-
   async #setUp(): Promise<void> {
     const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES, release } = this.#options;
     const { [GLOBAL]: routers, ...regions } = { [GLOBAL]: 0, ...hosts };
@@ -436,9 +427,8 @@ export class Fleet {
     this.#bucketUrl = this.#store?.url ?? (await this.#minio?.newStoreUrl());
     this.#store?.clock.set(this.#conditions.aheadMs);
     await this.#provisioning.init(Object.keys(regions), this.checkpoints, this.#options.initFlags);
-    const clusters = Object.entries({ [GLOBAL]: routers, ...regions }).flatMap(([name, count]) =>
-      Array<string>(count).fill(name),
-    );
+    const counts = Object.entries({ [GLOBAL]: routers, ...regions });
+    const clusters = counts.flatMap(([name, count]) => Array<string>(count).fill(name));
     const installing = clusters.map(async (cluster) => this.install(cluster, release === undefined ? {} : { release }));
     await Promise.allSettled(installing); // After a failure, no command may still write to the directory.
     await Promise.all(installing);
@@ -446,19 +436,14 @@ export class Fleet {
     for (const waiting = this.workers; waiting.length > 0;) {
       await Promise.all(waiting.splice(0, STARTS_AT_ONCE).map(async (host) => host.start()));
     }
-    await this.#untilAcquainted();
+    await untilAcquainted(this.hosts());
     if (this.#options.grow !== undefined) {
       await this.#options.grow(this);
-      await this.#untilAcquainted();
+      await untilAcquainted(this.hosts());
     }
     await this.machines.spread(DEFAULT_APP, machines, this.workers);
     for (const cluster of this.clusters) await this.untilEqual(cluster);
-    for (const { name, client } of this.hosts(GLOBAL)) {
-      await until(`${name} knows all regions`, async () => {
-        const known = await client.request<{ regions: { region: string }[] }>("/v1/regions");
-        return this.workers.every(({ cluster }) => known.regions.some(({ region }) => region === cluster));
-      });
-    }
+    await untilRegionsKnown(this.hosts(GLOBAL), this.workers);
   }
 }
 

@@ -2,7 +2,7 @@
 # Installs the Debian packages that building and testing use, and only those that are missing.
 set -euo pipefail
 
-packages=(python3 python3-venv make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
+packages=(python3 python3-venv gcc libc6-dev sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
   vde-switch vde-wirefilter # delay packets without netem
   xz-utils                  # the recorded fleets of earlier releases

@@ -15,10 +15,9 @@ const COPIED = [
   "global",
   "ops",
   "infra",
-  "native",
   "node_modules/@patina",
 ];
-/** Tests of upgrades build earlier releases from git, and keep them in `release`. */
+/** Tests of upgrades build the last release from git, and keep it in `release`. */
 const LINKED = [".git", "release"];
 
 /** Returns the new directory, which the caller deletes. */

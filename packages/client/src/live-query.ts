@@ -41,7 +41,7 @@ export async function* live<Row>(settings: ClientSettings, statement: Statement)
   const { rows } = subscription;
   for await (const events of follow(settings, subscription)) {
     // Yield at the last `mark` event, where no transaction is half applied.
-    const yieldAt = events.findLastIndex((event) => "mark" in event);
+    const yieldAt = subscription.sendsMarks ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
       rows.take(event);
       if (at === yieldAt && rows.hasChangedSinceLastCheck()) yield rows.objects<Row>();
@@ -53,6 +53,8 @@ export async function* live<Row>(settings: ClientSettings, statement: Statement)
 /** Builds the request that starts or resumes the query. */
 class Subscription implements Stream<LiveEvent> {
   readonly rows = new LiveRows();
+  /** Whether the connected agent has promised `mark` events. Waiting for them without that would hang. */
+  sendsMarks = false;
   readonly #statement: Statement;
   readonly #headers: Readonly<Record<string, string>>;
   /** The id that the agent has given to the query. */
@@ -74,6 +76,7 @@ class Subscription implements Stream<LiveEvent> {
     const id = responseHeaders.get("corro-query-id") ?? undefined;
     if (id !== this.#id) this.rows.lastChange = 0; // Change numbers are valid only within one query.
     this.#id = id;
+    this.sendsMarks = responseHeaders.has("patina-marks");
   }
 
   read(events: readonly unknown[]): LiveEvent[] {

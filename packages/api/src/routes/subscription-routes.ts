@@ -30,7 +30,7 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("content-type", NDJSON);
   c.header("corro-query-id", id);
   c.header("corro-query-hash", hash);
-  // Without this header, the client of 0.7.0 ignores the marks, and may show half of a transaction.
+  // The client waits for marks only if this header promises them.
   if (c.req.query("marks") === "true") c.header("patina-marks", "true");
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());

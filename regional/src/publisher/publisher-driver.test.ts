@@ -8,13 +8,15 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { AgentEvent } from "@patina/replication";
 import { API } from "@patina/contract";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, revokedDigest } from "@patina/daemon";
 import { ReplicatedDatabase } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Routers } from "../routers/routers.ts";
 import { PublisherDriver } from "./publisher-driver.ts";
 import { SCHEMA_FILES } from "../tier.ts";
+
+const NO_REVOCATIONS = { hostsOf: () => [] };
 
 let dir: string;
 let database: ReplicatedDatabase;
@@ -42,7 +44,9 @@ beforeEach(async () => {
     if (method === "GET") return void response.end('{"rows": [], "next": null}');
     // Refusals begin with the first rows. A heartbeat that is refused before the first audit would leave no rows to send.
     const isRefused = isReplaced && (refused.length > 0 || url === API.publish.path);
-    if (!isRefused) return void text(request).then((body) => response.end(`{"written": ${bodies.push(body)}}`));
+    const revoked = revokedDigest(NO_REVOCATIONS, "iad");
+    if (!isRefused)
+      return void text(request).then((body) => response.end(JSON.stringify({ written: bodies.push(body), revoked })));
     refused.push(url);
     response.writeHead(409, { "content-type": "application/problem+json" });
     response.end('{"code": "region-replaced", "detail": "generation 2 publishes, this is 1"}');
@@ -63,6 +67,8 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
   return {
     nodeId: "a",
     apiUrl: "http://a",
+    config: { cluster: { name: "iad" } },
+    access: { revocations: NO_REVOCATIONS },
     database,
     replica: replicaStateOf(CURRENT_REPLICA),
     freshness: FRESH,

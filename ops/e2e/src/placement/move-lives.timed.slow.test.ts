@@ -153,7 +153,9 @@ describe("moves", () => {
     const [left, later] = [await move(out, "fra"), await start("later", "iad")];
     await Promise.all([move(inward, "iad"), releasedMove(old, "syd")]);
     await fleet.machines.stop([await move(ended, "syd"), await move(brief, "iad")]);
-    const rolledBack = await outputOf(fleet.patina("region", "rollback", "iad", "--to", checkpoint, "-o", "json"));
+    const rolledBack = await outputOf(
+      fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, "-o", "json"),
+    );
     const { generation, moves } = JSON.parse(rolledBack) as {
       generation: number;
       moves: { settled: { id: string }[] };

@@ -60,9 +60,11 @@ test("a restore brings back the write of a checkpoint that is noted as ahead", a
   onTestFinished(async () => fleet.stop());
   const host = fleet.host("fra-1");
   await host.loseDisk();
-  await outputOf(fleet.patina("checkpoint", "adopt", url, "fra", "--ca", join(fleet.authority("fra"), "ca.crt")));
+  await outputOf(
+    fleet.patina("checkpoint", "adopt", url, "--region", "fra", "--ca", join(fleet.authority("fra"), "ca.crt")),
+  );
   host.configure({ "checkpoint.store": url });
   await host.start();
-  await outputOf(fleet.patina("region", "restore", "fra", "--from", "latest", "--replace"));
+  await outputOf(fleet.patina("region", "restore", "--region", "fra", "--from", "latest", "--replace"));
   expect(await machineIds(host)).toEqual(["kept", "later", "only-in-the-store"]);
 });

@@ -28,9 +28,11 @@ test.each(["b09532c", "b5eda3d"])("an empty agent and the command restore the ch
   expect(await rows()).toBe("m1,1 m2,20 m4,4");
 
   // No member of this fleet wrote them.
-  const restore = ["region", "restore", "iad", "--from", "latest", "--replace"];
+  const restore = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
   expect((await fleet.patina(...restore)).stderr).toContain("store-foreign");
-  await outputOf(fleet.patina("checkpoint", "adopt", url, "iad", "--ca", join(fleet.authority("iad"), "ca.crt")));
+  await outputOf(
+    fleet.patina("checkpoint", "adopt", url, "--region", "iad", "--ca", join(fleet.authority("iad"), "ca.crt")),
+  );
   await outputOf(fleet.patina(...restore));
   expect(await rows()).toBe("m1,1 m2,20 m4,4");
 });

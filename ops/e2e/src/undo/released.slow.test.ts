@@ -87,7 +87,7 @@ test.each(RELEASES)("the checkpoints and salvage files of %s", async (release) =
   expect(await exported()).toEqual(CHECKPOINTED);
 
   const { api } = fleet.host("iad-1");
-  const undoing = ["region", "undo", "iad", "--to", checkpoint, "--yes"];
+  const undoing = ["region", "undo", "--region", "iad", "--to", checkpoint, "--yes"];
   await outputOf(through(api, "salvage", "replay", write("salvage.ndjson", salvage), "--region", "iad"));
   expect(await agreedRows(fleet, ROWS)).toEqual(["m2 200", "m5 5"]);
   expect(outcomesOf(await through(api, ...undoing))).toEqual({ status: 0, insert: 2, update: 1, delete: 1 });

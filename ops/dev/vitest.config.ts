@@ -17,6 +17,8 @@ const files = (onlyFile === undefined ? testFilesIn(root) : [onlyFile]).filter((
 const COMMON: ProjectConfig = {
   // Node loads everything but the test files itself, because transformed simulations would be a sixth slower.
   server: { deps: { external: [/(?<!\.test)\.ts$/] } },
+  // Otherwise, every thread and process that a test starts would strip the types of its modules again.
+  env: { NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled` },
   // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
   // time.
   execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],

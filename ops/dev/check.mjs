@@ -24,8 +24,8 @@ const CHECKS = [
   },
   {
     name: "lint",
-    fix: "npx oxlint --type-aware -c ops/dev/oxlint.config.ts --fix",
-    command: ["oxlint/bin/oxlint", "--type-aware", "-c", "ops/dev/oxlint.config.ts", "--deny-warnings"],
+    fix: "npx oxlint --type-aware -c .oxlint.config.ts --fix",
+    command: ["oxlint/bin/oxlint", "--type-aware", "-c", ".oxlint.config.ts", "--deny-warnings"],
   },
   {
     name: "unused",

@@ -50,6 +50,7 @@ export const EXAMPLES: readonly Examples[] = [
     bad: [
       [GOSSIP, `import { createHash } from "node:crypto";`],
       [GOSSIP, `import { z } from "zod";`],
+      ["packages/gossip/src/regional/*.ts", `import { readFileSync } from "node:fs";`],
       ["packages/replication/src/*.ts", `import type { Store } from "@patina/database";`],
       ["packages/replication/src/*.test.ts", `import { openStore } from "@patina/database";`],
     ],
@@ -63,6 +64,7 @@ export const EXAMPLES: readonly Examples[] = [
     bad: [
       [STORE, `import { a } from "@patina/base/testing";`],
       [STORE, `import { a } from "../../base/src/ids.ts";`],
+      [STORE, `import { a } from "../../../ops/dev/tidy/layers.ts";`],
       [STORE, `import { a } from "./index.ts";`],
       [STORE, `import { a } from "@patina/database";`],
     ],

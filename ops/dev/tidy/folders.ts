@@ -1,7 +1,7 @@
-/** Which folders of one package may import each other. */
+/** What a relative import may reach. */
 import { dirname, join } from "node:path/posix";
 import type { ESTree, Visitor } from "@oxlint/plugins";
-import { type Checked, type Rule, stringIn } from "./source.ts";
+import { type Checked, type Rule, sourceAt, stringIn } from "./source.ts";
 
 /** An example for each `from → to` that this run of the linter has seen. */
 const seen = new Map<string, string>();
@@ -18,6 +18,12 @@ export const foldersImportOneWay: Rule = (file) => {
     if (back !== undefined) file.report(node, `Move a file, because ${from} and ${to} import each other: ${back}.`);
   });
 };
+
+export const packagesAreImportedByName: Rule = (file) =>
+  onRelativeImport(file, (node, target) => {
+    if (file.unit !== sourceAt(target).unit && file.path.includes("/"))
+      file.report(node, "Import another package by its name.");
+  });
 
 export const featuresStayApart: Rule = (file) =>
   onRelativeImport(file, (node, target) => {

@@ -43,8 +43,8 @@ export interface ImportBan {
 export function importBans({ path, unit, isTest }: Source): ImportBan[] {
   const bans: (ImportBan | false)[] = [
     {
-      regex: String.raw`^\.(.*/src/|.*/index\.ts$|/index\.ts$)`,
-      message: "Import another package by its name, and a neighbour from the file that defines it.",
+      regex: String.raw`^\.(.*/)index\.ts$`,
+      message: "Import it from the file that defines it.",
     },
     !isTest && !WITH_HELPERS.includes(unit) && { regex: "^@patina/[^/]+/testing$", message: "It is only for tests." },
     !FEATURE_LISTS.includes(path) &&

@@ -3,7 +3,7 @@ import { relative } from "node:path";
 import type { Plugin, Rule as OxlintRule } from "@oxlint/plugins";
 import { datesAreGiven } from "./ambient.ts";
 import { filesChangeDurably } from "./durable.ts";
-import { featuresStayApart, foldersImportOneWay } from "./folders.ts";
+import { featuresStayApart, foldersImportOneWay, packagesAreImportedByName } from "./folders.ts";
 import { livenessHasOneRule } from "./liveness.ts";
 import { localesAreLoadedOnUse } from "./locales.ts";
 import { testsBringTheirData, testsNeedTheirPrograms } from "./programs.ts";
@@ -20,6 +20,7 @@ const plugin: Plugin = {
     "folders-import-one-way": forOxlint(foldersImportOneWay),
     "liveness-has-one-rule": forOxlint(livenessHasOneRule),
     "locales-are-loaded-on-use": forOxlint(localesAreLoadedOnUse),
+    "packages-are-imported-by-name": forOxlint(packagesAreImportedByName),
     "replica-has-one-state": forOxlint(replicaHasOneState),
     "tests-bring-their-data": forOxlint(testsBringTheirData),
     "tests-need-their-programs": forOxlint(testsNeedTheirPrograms),

@@ -31,7 +31,7 @@ export const RESTRICTIONS = PARTS.map((part): OxlintOverride => {
   const source = sourceAt(part);
   const disabling = source.isTest ? propertyBans(DISABLING, "Run the test, or skip it with needs or skipBecause.") : [];
   return {
-    files: [`**/${part}`],
+    files: [part],
     excludeFiles: ["**/*.{js,mjs,cjs}"],
     rules: {
       "no-restricted-imports": [

@@ -8,7 +8,7 @@ import { EXCEPTED } from "./durable.ts";
 import { type Example, EXAMPLES } from "./examples.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
-const OXLINT = [join(ROOT, "node_modules/oxlint/bin/oxlint"), "-c", join(ROOT, "ops/dev/oxlint.config.ts")];
+const OXLINT = [join(ROOT, "node_modules/oxlint/bin/oxlint"), "-c", "config.mts"];
 /** The examples are fragments, so other rules also complain about them. */
 const OURS = /^(tidy\(|eslint\(no-restricted-)/;
 
@@ -25,6 +25,8 @@ const ONE_WAY: readonly Example[] = [
 let refused: ReadonlySet<Example>;
 beforeAll(() => {
   const dir = mkdtempSync(join(tmpdir(), "patina-tidy-"));
+  // The configuration's patterns begin at its own directory.
+  writeFileSync(join(dir, "config.mts"), `export { default } from ${JSON.stringify(join(ROOT, ".oxlint.config.ts"))};`);
   const all = [...EXAMPLES.flatMap(({ bad, good }) => [...bad, ...good]), ...TWO_WAY, ...ONE_WAY];
   const files = new Map(all.map((example, place) => [example[0].replace("*", `example-${place}`), example]));
   for (const [path, [, text]] of files) {

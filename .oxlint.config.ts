@@ -1,11 +1,11 @@
-/** The lint rules. Those that are particular to Patina, such as its layers, come from `tidy/`. */
+/** The lint rules. Those that are particular to Patina, such as its layers, come from `ops/dev/tidy/`. */
 import { defineConfig } from "oxlint";
-import tidy from "./tidy/plugin.ts";
-import { RESTRICTIONS } from "./tidy/restrictions.ts";
+import tidy from "./ops/dev/tidy/plugin.ts";
+import { RESTRICTIONS } from "./ops/dev/tidy/restrictions.ts";
 
 export default defineConfig({
   plugins: ["typescript", "unicorn", "oxc", "import", "promise", "vitest"],
-  jsPlugins: ["./tidy/plugin.ts"],
+  jsPlugins: [`${import.meta.dirname}/ops/dev/tidy/plugin.ts`],
   categories: { correctness: "error" },
   env: { builtin: true, node: true },
   rules: {

@@ -3,7 +3,7 @@
  * them one by one takes half of its start. No types are checked, and nothing is minified, so stack traces stay readable.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { describeLibraries } from "./libraries.mjs";
@@ -89,8 +89,7 @@ async function bundle() {
     replaceFiles(join(root, workspace, "bundle"), await filesOf(name, join(root, workspace, `src/${name}.ts`)));
   }
   // The programs run without the client's declarations, and `npm start` installs no compiler.
-  if (existsSync(TSC))
-    execFileSync(process.execPath, [TSC, "-p", "packages/client", "--noCheck"], { cwd: root, stdio: "inherit" });
+  if (existsSync(TSC)) declareClient();
   // A folder with further files to build, such as the web page, brings its own script.
   for (const script of sourcePaths().filter((path) => path.endsWith("/bundle.mjs"))) {
     const { bundleFiles } = await import(pathToFileURL(script).href);
@@ -101,6 +100,13 @@ async function bundle() {
   replaceFiles(LIBRARIES, describeLibraries(modules));
   writeFileSync(STAMP, "");
   utimesSync(STAMP, began, began);
+}
+
+function declareClient() {
+  execFileSync(process.execPath, [TSC, "-p", "packages/client", "--noCheck"], { cwd: root, stdio: "inherit" });
+  // The compiler keeps the sources' endings. TypeScript 4 cannot follow those, and would take the client's types as `any`.
+  for (const path of pathsIn(join(root, "packages/client/bundle")).filter((it) => it.endsWith(".d.ts")))
+    writeFileSync(path, readFileSync(path, "utf8").replaceAll(/"(\.\.?\/[^"]+)\.ts"/g, '"$1.js"'));
 }
 
 function noteModules(paths) {

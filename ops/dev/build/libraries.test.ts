@@ -17,6 +17,14 @@ const notices = read("ops/bundle/NOTICES.txt");
 const titleOf = (dir: string): string =>
   `${locked[dir]?.name ?? dir.split("node_modules/").at(-1)} ${locked[dir]?.version}`;
 
+test("the client's declarations import each other as JavaScript files", () => {
+  const declarations = readdirSync(join(ROOT, "packages/client/bundle")).filter((name) => name.endsWith(".d.ts"));
+  const endings = declarations.flatMap(
+    (name) => read(`packages/client/bundle/${name}`).match(/(?<="\.\/[\w-]+)\.\w+(?=")/g) ?? [],
+  );
+  expect(new Set(endings)).toEqual(new Set([".js"]));
+});
+
 test("npm has nothing left to resolve when it installs the package", () => {
   const manifest = JSON.parse(read("package.json")) as { dependencies: object; bundleDependencies: string[] };
   expect(manifest.bundleDependencies).toEqual(Object.keys(manifest.dependencies));

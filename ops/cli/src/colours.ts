@@ -4,14 +4,14 @@
  * colour codes. A colour is therefore written as a placeholder that contains a random id of this process. Placeholders
  * become terminal codes only after the escaping.
  */
-import { styleText } from "node:util";
 import { newDbId } from "@patina/system";
 
 const PLACEHOLDER_PREFIX = `<${newDbId()}:`;
 const PLACEHOLDERS = new RegExp(`${PLACEHOLDER_PREFIX}(\\d+)>`, "g");
 
-/** Node decides from stdout and the environment. It would let `FORCE_COLOR` override `NO_COLOR`, and print a warning. */
-const HAS_COLOURS = !process.env["NO_COLOR"] && styleText("bold", "text") !== "text";
+const { NO_COLOR, FORCE_COLOR, TERM } = process.env;
+/** Node's own rule gives no colours to terminals whose names it does not know, such as Alacritty over SSH. */
+const HAS_COLOURS = !NO_COLOR && (FORCE_COLOR ? FORCE_COLOR !== "0" : process.stdout.isTTY && TERM !== "dumb");
 
 function colour(on: number, off: number): (text: string) => string {
   return (text) => (HAS_COLOURS ? `${PLACEHOLDER_PREFIX}${on}>${text}${PLACEHOLDER_PREFIX}${off}>` : text);

@@ -54,6 +54,8 @@ async function openTunnel(proxy: URL, target: string, withinMs: number): Promise
     path: target,
     headers: { host: target, connection: "keep-alive", ...authorization },
     agent: false,
+    // RFC 9110 says to ignore the headers about a body in this answer. The strict parser would refuse a conflict among them.
+    insecureHTTPParser: true,
     secureContext: hostCaContext(),
     // Without this, Node would check the proxy's certificate against the header `host`, which names the store.
     servername: isIP(proxy.hostname.replace(/^\[|\]$/g, "")) === 0 ? proxy.hostname : "",

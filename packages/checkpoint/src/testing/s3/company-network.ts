@@ -48,7 +48,9 @@ export async function startCompanyNetwork(store: string, proxyIp = "127.0.0.1"):
     callers.add(remoteAddress);
     const isKnown = headers["proxy-authorization"] === `Basic ${btoa("patina:se@cret")}`;
     const status = isKnown ? (url === `${STORE_NAME}:443` ? 200 : 502) : 407;
-    socket.on("error", () => undefined).write(`HTTP/1.1 ${status} Proxy\r\n\r\n`);
+    // A client must ignore these headers in a successful answer, even though they contradict each other.
+    const framing = status === 200 ? "content-length: 0\r\ntransfer-encoding: chunked\r\n" : "";
+    socket.on("error", () => undefined).write(`HTTP/1.1 ${status} Proxy\r\n${framing}\r\n`);
     if (status === 200) relay(socket, "127.0.0.1", frontPort);
     else socket.end();
   });

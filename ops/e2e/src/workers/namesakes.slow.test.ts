@@ -116,6 +116,8 @@ test("a host's drain for its shutdown does not hold for the next one, and an ope
   await fleet.untilEqual("iad");
   await fleet.remove(elder);
   await expectPassing(router, ["b", KEPT]);
+  const revoking = ["workers", "remove", NAME, "--revoke", "--force", "--dry-run"];
+  expect((await fleet.patina(...revoking)).stderr).toMatch(/revoke ALL \d hosts that have had this name/);
   expect(await outputOf(fleet.patina("workers", "remove", NAME, "--former"))).toContain("with 4 rows");
   await expect.poll(async () => machineIds(newcomer), SOON).toEqual(["b", KEPT]);
 });

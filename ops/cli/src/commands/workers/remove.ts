@@ -168,6 +168,12 @@ function removalSteps(
     const isUnknown = nodes.length === 0 && directoryEntry === undefined;
     if (isUnknown) steps.push(`revoke NOTHING, since no host has the name ${name}`);
     else steps.push(`revoke the certificate of ${name} permanently${isRunning ? ", while its agent is RUNNING" : ""}`);
+    if (nodes.length > 1) {
+      const ids = nodes.map(({ node }) => node).join(", ");
+      steps.push(
+        `revoke ALL ${nodes.length} hosts that have had this name (${ids}); to revoke one, give its node id instead`,
+      );
+    }
   }
   if (directoryEntry !== undefined) steps.push(`take ${name} off the list in ${flags.dir}`);
   if (client !== undefined) steps.push(`evict ${name} from ${cluster}`);

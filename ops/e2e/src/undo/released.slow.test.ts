@@ -95,6 +95,8 @@ test.each(RELEASES)("the checkpoints and salvage files of %s", async (release) =
   // Without the deltas, an export shows the base, but an undo must not go that far back.
   for (const key of Object.keys(store)) if (/-d\d-/.test(key)) write(`released/${key}`, "damaged");
   expect(await exported()).toEqual(["m1 1", "m2 2", "m3 3"]);
-  expect((await through(api, ...undoing.with(4, "latest"))).stderr).toContain("checkpoint-damaged");
+  expect((await through(api, ...undoing.with(undoing.indexOf(checkpoint), "latest"))).stderr).toContain(
+    "checkpoint-damaged",
+  );
   expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
 });

@@ -65,7 +65,7 @@ async function rotateAndMove(site: DebianSite, ...clusters: string[]): Promise<v
   for (const cluster of clusters) {
     // A round is refused until the agents have loaded the files of the round before.
     for (const round of [1, 2, 3])
-      await site.eventually(`patina fleet rotate ${cluster} --ssh 2>&1`, new RegExp(`Round ${round} of 3`));
+      await site.eventually(`patina fleet rotate --region ${cluster} --ssh 2>&1`, new RegExp(`Round ${round} of 3`));
   }
   await site.eventually("patina status");
   await site.run("patina fleet move-store file:///var/lib/patina-checkpoints --encrypt --ssh");

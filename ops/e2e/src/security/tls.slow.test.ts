@@ -224,8 +224,7 @@ describe("in a running fleet", () => {
         new PatinaClient(api).request<{ result: string }>("/v1/apps/rotated/placement", { accept: [404, 503] });
       await until("the region publishes", async () => (await resolve()).result === "found");
       const metrics = await new PatinaClient(api).text("/metrics");
-      // On a busy computer, one heartbeat can overtake another, whichever authority is in use.
-      expect(metrics).not.toMatch(/^patina_publications_refused_total\{(?!reason="request-late").+$/m);
+      expect(metrics).not.toMatch(/^patina_publications_refused_total\{.+$/m);
     }
     isOver = true;
     await watching;

@@ -10,6 +10,7 @@ import type { AgentStore, Checkpoints, GenerationWatch } from "@patina/backup";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { CleanupStack } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
+import type { Frontend } from "./listeners/frontend.ts";
 import type { Listeners } from "./listeners/listeners.ts";
 import type { Access } from "./access/access.ts";
 import type { AgentDriver } from "./agent-driver.ts";
@@ -45,6 +46,8 @@ export interface DaemonOptions {
   /** Loads `config` from its files again, and checks the features' own files. Omit it if `config` has no file. */
   readonly reloadConfig?: () => Promise<DaemonConfig>;
   readonly tier: Tier;
+  /** The process's ports, if they outlive this agent. Otherwise the agent opens and closes its own. */
+  readonly frontend?: Frontend;
   readonly version: string;
   /** Is called when the process must exit, for example because its database is damaged. */
   readonly onFatal: (error: AppError) => void;

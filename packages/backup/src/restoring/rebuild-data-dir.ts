@@ -5,13 +5,11 @@
  * The old database may be damaged, so the steps that read it only log their failures.
  */
 import { existsSync } from "node:fs";
-import { copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { AppError, messageOf, parseHoldings } from "@patina/base";
+import { AppError, parseHoldings } from "@patina/base";
 import {
   type Branches,
   chainBytes,
-  DATABASE_FILE,
   type FetchedDelta,
   type GenerationRecord,
   type Manifest,
@@ -20,28 +18,13 @@ import {
   readChain,
   restoreDataDir,
 } from "@patina/checkpoint";
-import {
-  copyRevocations,
-  describeImage,
-  generationIn,
-  keepDroppedRows,
-  revokedTokenIdsIn,
-  revokeTokensIn,
-} from "@patina/database";
-import { newNodeId } from "@patina/system";
-import { settleLeases } from "../salvage/leases.ts";
+import { describeImage, generationIn } from "@patina/database";
+import { carryOver } from "./carry-over.ts";
 import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
 import { salvageReadable } from "../salvage/salvage-readable.ts";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.ts";
 import type { Say, StartOptions } from "./start-options.ts";
 import { tipOf, type TrustedChainSearch } from "./trust.ts";
-
-/**
- * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
- * stays valid when this region is restored. `silent.json` is left behind, because an agent that switches late may have
- * listed the running peers that switched before it.
- */
-export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 export interface RebuildDataDirOptions extends OldData, Pick<StartOptions, "onRestored"> {
   readonly objects: ObjectStore;
@@ -81,9 +64,7 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
     isDone: (newDatabase) => generationIn(newDatabase) === generation,
     prepare: async (newDatabase, deltas) => {
       await buildDatabase(options, newDatabase, deltas);
-      await carryOverRows(options, newDatabase);
-      if (options.began !== undefined) await settleLeases(options, options.began, newDatabase);
-      await keepOwnFiles(nodeDir, dirname(newDatabase));
+      await carryOver({ nodeDir, say, record: options.began, nowMs: await objects.now() }, newDatabase);
       if (fence !== undefined) saveRevertedRows(options, fence, newDatabase);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
@@ -91,10 +72,6 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
   if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
   options.onRestored?.({ newest, operatorRestore });
   return quarantine;
-}
-
-async function keepOwnFiles(from: string, to: string): Promise<void> {
-  for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
 }
 
 /**
@@ -155,51 +132,4 @@ async function salvageRefused(
       say("cannot save the rows of a refused checkpoint", { checkpoint, reason: thrown.message });
     }
   }
-}
-
-/** Copies what must not go back in time from the old database. */
-async function carryOverRows(
-  { objects, nodeDir: oldDir, say }: RebuildDataDirOptions,
-  newDatabasePath: string,
-): Promise<void> {
-  const revocations = revocationsIn(oldDir, say);
-  const writer = { node: newNodeId(), wallMs: Math.floor(await objects.now()) };
-  revokeTokensIn(newDatabasePath, revocations, writer);
-  try {
-    const oldPath = join(oldDir, DATABASE_FILE);
-    if (generationIn(oldPath) !== undefined)
-      copyRevocations(newDatabasePath, oldPath, { ...writer, node: newNodeId() });
-  } catch (thrown) {
-    say("cannot copy the old database's revocations of hosts and certificates", { reason: messageOf(thrown) });
-  }
-  keepOwnRows(oldDir, newDatabasePath, say);
-}
-
-/**
- * A region can automatically remove an unreachable worker and delete its rows, although the worker is still running.
- * If the restored database at `restoredPath` records such a removal of this worker, this saves copies of the rows
- * from the old database, so that the agent can write them again.
- */
-function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): void {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    if (existsSync(database)) keepDroppedRows(restoredPath, database);
-  } catch (thrown) {
-    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
-  }
-}
-
-/**
- * Reads the revocations in the old database, because a restore must not make a revoked token valid again. The restore
- * command also collects revocations, but may have missed some if this node was down, or if they arrived later.
- */
-function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    const hasOldData = generationIn(database) !== undefined;
-    if (hasOldData) return revokedTokenIdsIn(database);
-  } catch (thrown) {
-    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
-  }
-  return new Set();
 }

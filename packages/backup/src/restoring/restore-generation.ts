@@ -32,7 +32,8 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
 import { findMissedCommit } from "./late-rows.ts";
 import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
-import { OWN_FILES, quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.ts";
+import { OWN_FILES } from "./carry-over.ts";
+import { quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.ts";
 import type { StartOptions } from "./start-options.ts";
 import { tipOf, TrustedChainSearch } from "./trust.ts";
 

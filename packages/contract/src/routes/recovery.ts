@@ -229,6 +229,36 @@ export const recoveryRoutes = declare({
       }),
     ),
   },
+  stageRestore: {
+    at: "PUT /v1/restore-stage",
+    summary:
+      "Builds and opens the database of a planned restore beside this agent's own, so that it can switch at once. Changes no data. Repeat the request to learn the outcome, and to keep the stage.",
+    right: "operate",
+    isRepeatable: true,
+    body: named("PlannedGeneration", () =>
+      z.strictObject({
+        generation: z.int().min(2).describe("The generation that the restore will open."),
+        checkpoint: z.string().min(1).describe("The id of its initial checkpoint."),
+        refused: z.array(z.string()).optional().describe("The checkpoints that the restore has left out."),
+      }),
+    ),
+    hint: "Use `patina region rollback --region REGION --to TIME`.",
+    answer: named("RestoreStage", () =>
+      z.object({
+        state: z
+          .enum(["building", "ready", "failed"])
+          .describe("The agent waits a second before it reports `building`."),
+        error: z.object({ code: z.string(), message: z.string() }).optional().describe("Why the stage has failed."),
+      }),
+    ),
+  },
+  discardRestoreStage: {
+    at: "DELETE /v1/restore-stage/:checkpoint",
+    summary: "Deletes the stage of this checkpoint, unless its restore has been committed.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("DiscardedStage", () => z.object({ discarded: z.boolean() })),
+  },
   getPendingRestore: {
     at: "GET /v1/generation",
     summary: "Checks the object store for a restore or a rollback that this agent has not applied yet.",

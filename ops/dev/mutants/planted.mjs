@@ -288,13 +288,6 @@ export const PLANTED = [
     test: "packages/backup/src/turns/settling.test.ts",
   },
   {
-    name: "a settling worker's old lists hide a deploy",
-    file: "packages/view/src/worker/borrowed-region.ts",
-    from: "own.prefersOldLists?.() === true ||",
-    to: "true ||",
-    test: "packages/router/src/views/stale-standalone.test.ts",
-  },
-  {
     name: "an agent exits for a restore although its start would fail",
     file: "packages/backup/src/turns/departure.ts",
     from: "if (linedUpMs === undefined || obstacle !== undefined) return false;",

@@ -119,7 +119,7 @@ test.each([
     "isAwaitingTurn",
     "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases act-on-probes",
   ],
-  ["isSettling", "list-apps report-empty publish stand-for-election coordinate sign back-up act-on-probes"],
+  ["isSettling", "list-apps report-empty call-absent publish stand-for-election coordinate sign back-up act-on-probes"],
   ["isLeftBehind", "be-ready stand-for-election"],
   ["isAwaitingPeers", "accept-rows expire-leases"],
   ["isUnrepaired", "replace-old-lists"],

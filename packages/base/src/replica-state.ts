@@ -76,7 +76,7 @@ export const FORBIDDEN_WHILE = {
   /** Tell a view that the replica lacks an app. The view also learns of any staleness, and draws the conclusion. */
   "report-empty": ["behind", "settling"],
   /** Tell a client that the region lacks an app, in a response that has no age. */
-  "call-absent": ["behind", "stale"],
+  "call-absent": ["behind", "stale", "settling"],
   /** Reuse responses, blame a peer for its late writes, and trust that the fleet has no routers. */
   "count-as-current": ["behind", "stale"],
   /** Publish the region's apps, if only as a last resort. An agent without the region's data would withdraw them. */

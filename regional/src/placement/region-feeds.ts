@@ -47,7 +47,6 @@ export function openRouterFeed(
         lag_ms: 0,
         excluded: availability.excluded,
         ...replicaStatus(daemon.replica, clock.monotonicMs()),
-        ...(daemon.awaitedWorkers.length > 0 && { awaited: daemon.awaitedWorkers }),
         ...(liveness.hasRollCall && { witnessed: true }),
         ...(routers.isWholeFleet && { whole_fleet: true }),
       }),

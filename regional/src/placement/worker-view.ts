@@ -159,9 +159,6 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
     localApps: () => daemon.database.orders.localApps,
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
-    isSettling: () => daemon.replica.is("settling"),
-    prefersOldLists: () => !daemon.replica.may("replace-old-lists"),
-    awaitedWorkers: () => daemon.awaitedWorkers,
     hasRollCall: () => liveness.hasRollCall,
     reachesNoPeer: () => liveness.reachesNoPeer,
     cutOffSinceMs: () => liveness.cutOffSinceMs,
@@ -220,7 +217,6 @@ function regionPeers(daemon: Daemon): RegionPeers {
     if (members.length > 0) lastKnown = [...new Set([...responding, ...members].map(({ meta }) => meta.api))];
     return lastKnown;
   };
-  const isSettling = (): boolean => daemon.replica.is("settling");
   const isLeftBehind = (): boolean => daemon.replica.is("left-behind");
-  return { apis, generation, isSettling, isLeftBehind, connect: (api, events) => connectToRegions(api, events, name) };
+  return { apis, generation, isLeftBehind, connect: (api, events) => connectToRegions(api, events, name) };
 }

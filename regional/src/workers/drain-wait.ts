@@ -58,12 +58,6 @@ interface DrainCheck {
 
 export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
-  // During a restore's turns, lookups return the old generation's lists, which lack the drain.
-  while (!wait.daemon.replica.may("replace-old-lists")) {
-    if (monotonicMs() > deadlineMs || wait.signal.aborted)
-      return { listing: [wait.daemon.apiUrl], unasked: [], silent: deadMembers(wait) };
-    await delay(POLL_EVERY_MS);
-  }
   const errorsByAgent = new Map<string, string>();
   const routerChecks = checksOfRouters(wait);
   const haveAllRoutersFailed = (): boolean =>

@@ -53,7 +53,10 @@ export interface RegionAgent extends Served {
   isWholeFleet?: boolean;
   isUnwritable?: boolean;
   excluded?: readonly string[];
-  restore?: Pick<AgentStatus, "settling" | "awaited">;
+  /** It has just switched to restored data, and cannot tell whether the apps that it lacks are absent. */
+  isSettling?: boolean;
+  /** What a worker of 0.7.0 adds to its status during a restore. */
+  restore?: Pick<AgentStatus, "settling"> & { readonly awaited?: readonly string[] };
   /** Its own machines by app, which replace the region's. It then misses the region's changes to those apps. */
   ownRows?: Readonly<Record<string, readonly InstanceRow[]>>;
 }
@@ -184,7 +187,6 @@ export class SmallFleet {
         apis: () => this.regions.get(region)?.apis ?? [],
         connect: this.#connect("worker"),
         generation: 1,
-        isSettling: () => copy.isSettling?.() === true,
         isLeftBehind: () => this.areWorkersLeftBehind,
       },
       own: {
@@ -226,11 +228,18 @@ export class SmallFleet {
   #replyOf(
     region: string,
     app: string,
-    { generation, isBehind, ownRows }: Pick<RegionAgent, "generation" | "isBehind" | "ownRows">,
+    {
+      generation,
+      isBehind,
+      isSettling,
+      ownRows,
+    }: Pick<RegionAgent, "generation" | "isBehind" | "isSettling" | "ownRows">,
   ): AppReply<RegionPart> {
     const machines = ownRows?.[app] ?? this.#machines.get(`${region}/${app}`) ?? [];
     if (machines.length === 0)
-      return isBehind ? { app, failure: "behind" } : { app, part: { generation, class: null, machines: [] } };
+      return isBehind || isSettling === true
+        ? { app, failure: "behind" }
+        : { app, part: { generation, class: null, machines: [] } };
     return { app, part: { generation, class: "serving", machines, ...(isBehind ? { age_ms: 5000 } : {}) } };
   }
 

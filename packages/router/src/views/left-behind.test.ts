@@ -65,8 +65,7 @@ describe.each([0, 3])("with %i routers", (routers) => {
   });
 
   test.each<[string, Partial<RegionAgent>]>([
-    ["writers have yet to repair their rows", { restore: { settling: true } }],
-    ["a worker has yet to bring its leased rows", { restore: { awaited: ["iad-3"] } }],
+    ["peers of 0.7.0 are taking turns", { restore: { settling: true } }],
     ["its peers are catching up", { isBehind: true }],
     ["its peers are in a minority", { isCutOff: true }],
     ["its peers have missed the restore too", { generation: 1 }],

@@ -153,29 +153,42 @@ describe.each(["down", "frozen"] as const)("when the agent that a router reads f
   );
 });
 
-test("while the last worker restarts for a restore, its leased rows stay, and the others' writes appear", async () => {
-  const switched = must(iad[0], "an agent");
-  const listedAfter = async (ms: number): Promise<string[] | undefined> => {
+describe("after a restore", () => {
+  async function listedAfter(ms: number, app: string): Promise<(string | undefined)[]> {
     await fleet.clock.run(ms);
-    return idsOf(worker.subscribeAndRead("shop"))?.toSorted();
-  };
-  fleet.place("iad", "shop", "iad-1/file/old", "iad-2/file/running", "bad");
-  await fleet.seen(worker, "shop");
-  fleet.set("down", "iad-1");
-  await fleet.clock.run(3000);
-  fleet.set("down", "iad-2");
-  Object.assign(switched, { generation: 2, restore: { settling: true, awaited: ["iad-2"] } });
-  makeStale(switched);
-  fleet.place("iad", "shop", "iad-1/file/old", "iad-2/file/dead");
-  fleet.set("running", "iad-1");
-  expect(await listedAfter(4000)).toEqual(["bad", "iad-1/file/old", "iad-2/file/running"]);
+    return [router.view, worker].map((view) => idsOf(view.subscribeAndRead(app))?.join());
+  }
 
-  switched.restore = { awaited: ["iad-2"] };
-  expect(await listedAfter(2000)).toEqual(["iad-1/file/old", "iad-2/file/running"]);
-  fleet.place("iad", "shop", "iad-1/file/new", "iad-2/file/dead");
-  expect(await listedAfter(100)).toEqual(["iad-1/file/new", "iad-2/file/running"]);
+  /** Every link to the region ends, and its agents return with the restored data. */
+  async function restore(state: Partial<RegionAgent>): Promise<void> {
+    fleet.place("iad", "shop", "bad");
+    fleet.place("iad", "leased", "running");
+    for (const app of ["shop", "leased"]) await fleet.seen(worker, app);
+    fleet.set("down", "iad-1", "iad-2");
+    await fleet.clock.run(400);
+    for (const agent of iad) Object.assign(agent, { generation: 2, ownRows: { leased: [] }, ...state });
+    fleet.place("iad", "shop", "restored");
+    fleet.set("running", "iad-1", "iad-2");
+  }
 
-  fleet.place("iad", "shop", "iad-1/file/new", "iad-2/file/carried");
-  switched.restore = {};
-  expect(await listedAfter(2000)).toEqual(["iad-1/file/new", "iad-2/file/carried"]);
+  test("the restored lists are served at once, and an app that the region lacks stays until it has settled", async () => {
+    await restore({ isSettling: true });
+    Object.assign(must(fleet.regions.get("iad"), "a region"), { generation: 2 });
+    expect(await listedAfter(1000, "shop")).toEqual(["restored", "restored"]);
+    expect(await listedAfter(9000, "leased")).toEqual(["running", "running"]);
+    expect(worker.subscribeAndRead("leased").placement.complete).toBe(false);
+    for (const agent of iad) {
+      agent.isSettling = false;
+      agent.feed.changedAll();
+    }
+    await fleet.clock.run(500);
+    expect(worker.subscribeAndRead("leased").placement.result).toBe("absent");
+  });
+
+  test("the old lists stay while workers of 0.7.0 refuse the writes that would repair the restored ones", async () => {
+    await restore({ staleSinceMs: fleet.clock.monotonicMs() - 10_000, restore: { settling: true } });
+    expect(await listedAfter(4000, "shop")).toEqual(["bad", "bad"]);
+    for (const agent of iad) agent.restore = { awaited: ["iad-3"] };
+    expect(await listedAfter(2000, "shop")).toEqual(["restored", "restored"]);
+  });
 });

@@ -91,66 +91,6 @@ test("it confirms a drain only while its lists come from a current peer that has
   expect(borrowed.hasDrainOf("drained")).toBe(false);
 });
 
-test("once writers have had time to repair, a settling worker keeps only the lists that its replica lacks", async () => {
-  let isUnrepaired = true;
-  const settling = fleet.addWorker("iad", {}, undefined, {
-    replyOf: (app) => (app === "web" ? { app, part: OLD } : { app, failure: "it is settling" }),
-    isStandalone: () => true,
-    isSettling: () => true,
-    prefersOldLists: () => isUnrepaired,
-  });
-  const lists = () => ["web", "api"].map((app) => idsOf(settling.subscribeAndRead(app, "endpoints"))?.join());
-  fleet.place("iad", "api", "unseen");
-  lists();
-  await fleet.clock.run(BORROWED_MS);
-  fleet.set("down", "iad-1", "iad-2");
-  await fleet.clock.run(BORROWED_MS);
-  expect(lists()).toEqual(["new", "unseen"]);
-  isUnrepaired = false;
-  await fleet.clock.run(1000);
-  expect(lists()).toEqual(["old", "unseen"]);
-});
-
-test("a settling worker takes an awaited worker's leased rows from the old list, and all others from its replica", async () => {
-  let awaited = ["iad-2"];
-  const machines = ["iad-1/file/new", "iad-2/file/dead"].map((id) => ({ id, address: "10.0.0.1:80" }));
-  const settling = fleet.addWorker("iad", {}, undefined, {
-    replyOf: (app) => ({ app, part: { ...OLD, machines } }),
-    isStandalone: () => true,
-    isSettling: () => true,
-    awaitedWorkers: () => awaited,
-  });
-  const list = () => idsOf(settling.subscribeAndRead("web", "endpoints"))?.toSorted();
-  fleet.place("iad", "web", "iad-1/file/old", "iad-2/file/running", "bad");
-  list();
-  await fleet.clock.run(BORROWED_MS);
-  fleet.set("down", "iad-1", "iad-2");
-  await fleet.clock.run(BORROWED_MS);
-  expect(list()).toEqual(["iad-1/file/new", "iad-2/file/running"]);
-  awaited = [];
-  await fleet.clock.run(1000);
-  expect(list()).toEqual(["iad-1/file/new", "iad-2/file/dead"]);
-});
-
-test("a worker that stays stale after settling drops the lists of the old generation", async () => {
-  let isSettling = true;
-  for (const peer of [first, second]) peer.generation = 0;
-  const restored = fleet.addWorker("iad", {}, undefined, {
-    replyOf: (app) => ({ app, part: OLD }),
-    isStandalone: () => true,
-    isFrozen: () => true,
-    isSettling: () => isSettling,
-    prefersOldLists: () => isSettling,
-  });
-  const list = () => idsOf(restored.subscribeAndRead("web", "endpoints"))?.join();
-  list();
-  await fleet.clock.run(BORROWED_MS);
-  expect(list()).toBe("new");
-  isSettling = false;
-  await fleet.clock.run(1000);
-  expect(list()).toBe("old");
-});
-
 test("it moves to the fleet's first router", async () => {
   await fleet.clock.run(BORROWED_MS);
   fleet.addRouter();

@@ -5,7 +5,7 @@ import type { AgentStatus } from "../wire/messages.ts";
 export function replicaStatus(
   replica: ReplicaState,
   nowMs: number,
-): Pick<AgentStatus, "behind" | "unreached" | "stale_ms" | "uneven" | "unwritable" | "settling"> {
+): Pick<AgentStatus, "behind" | "unreached" | "stale_ms" | "uneven" | "unwritable"> {
   const { staleSinceMs } = replica;
   return {
     ...(!replica.may("serve") && { behind: true }),
@@ -14,6 +14,5 @@ export function replicaStatus(
     ...(staleSinceMs !== undefined && { stale_ms: Math.max(1, Math.ceil(nowMs - staleSinceMs)) }),
     ...(replica.is("uneven") && { uneven: true }),
     ...(replica.is("unwritable") && { unwritable: true }),
-    ...(!replica.may("replace-old-lists") && { settling: true }),
   };
 }

@@ -3,8 +3,7 @@
  * must read from a stale one, whose rows would bring back deleted machines. For as long as a restart takes, the cached
  * apps therefore keep their state, and the stale agent supplies only the other apps.
  */
-import { withAwaitedRows } from "../wire/awaited-rows.ts";
-import type { Answer, AppReply, RegionPart } from "../wire/messages.ts";
+import type { Answer, AppReply } from "../wire/messages.ts";
 import type { Mirror } from "./mirror.ts";
 import type { LinkOptions } from "./options.ts";
 import type { Peer } from "./peer.ts";
@@ -20,8 +19,6 @@ export class NewerCache<Part> {
   /** The last response of a healthy primary. Undefined once the cache has taken the data of a flawed one. */
   #confirmed: { readonly api: string; readonly generation: number; readonly atMs: number } | undefined;
   #isKept = false;
-  /** If not empty, the cached apps keep only the leased rows of these workers. */
-  #awaited: readonly string[] = [];
   /** The primary's latest reply about each app that keeps its cached state. */
   readonly #deferred = new Map<string, { readonly reply: AppReply<Part>; readonly atMs: number }>();
   #isFullLoadDeferred = false;
@@ -38,10 +35,6 @@ export class NewerCache<Part> {
   /** Call it for each response of the primary. It begins or ends the protection. */
   onPrimaryAnswer(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
     this.#isKept = this.#shouldKeep(peer, answer, sentMs);
-    const awaitedBefore = this.#awaited;
-    this.#awaited = this.#isKept && answer.settling !== true ? (answer.awaited ?? []) : [];
-    if (this.#awaited.length > 0 && this.#awaited.join() !== awaitedBefore.join())
-      for (const { reply, atMs } of this.#deferred.values()) this.#storeDeferred(reply, atMs);
     if (this.#isKept) return;
     const isHealthy = !peer.isBehind && peer.problemScore === 0;
     this.#confirmed = isHealthy ? { api: peer.api, generation: answer.generation, atMs: sentMs } : undefined;
@@ -55,8 +48,7 @@ export class NewerCache<Part> {
     if (this.#confirmed === undefined) return false;
     const { api, generation, atMs } = this.#confirmed;
     // Until a restore has settled, the new generation may lack services that are running.
-    const isSettling = answer.settling === true || answer.awaited !== undefined;
-    if (isSettling && answer.generation > generation) return sentMs - atMs < KEEP_MS;
+    if (answer.settling === true && answer.generation > generation) return sentMs - atMs < KEEP_MS;
     // The agent that filled the cache has all its data, and a restore is meant to bring back older rows.
     if (peer.api === api || answer.generation !== generation) return false;
     // A starting agent reports the age of its newest row, which in a quiet region does not mean that it lacks any.
@@ -73,19 +65,10 @@ export class NewerCache<Part> {
     const { app } = reply;
     if (this.#isKept && (this.#deferred.has(app) || this.#mirror.get(app)?.staleSinceMs !== undefined)) {
       this.#deferred.set(app, { reply, atMs: nowMs });
-      return this.#storeDeferred(reply, nowMs);
+      return this.#mirror.storeReply({ app, failure: "its only responding agent has older data" }, nowMs);
     }
     this.#deferred.delete(app);
     this.#mirror.storeReply(reply, nowMs);
-  }
-
-  #storeDeferred({ app, part }: AppReply<Part>, atMs: number): void {
-    const cached = this.#mirror.get(app)?.part;
-    if (this.#awaited.length === 0 || part === undefined || cached === undefined)
-      return this.#mirror.storeReply({ app, failure: "its only responding agent has older data" }, atMs);
-    // Only a worker awaits others, and its parts are those of a region.
-    const combined = withAwaitedRows(part as RegionPart, cached as RegionPart, this.#awaited);
-    this.#mirror.storeReply({ app, part: combined as Part }, atMs);
   }
 
   /** Deletes the cached apps that the primary has not sent, unless they may be too new for the primary to have. */

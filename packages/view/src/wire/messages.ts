@@ -126,10 +126,11 @@ interface WorkerStatus {
   readonly uneven?: true;
   /** The worker cannot store changes, so its replica is about to become stale. */
   readonly unwritable?: true;
-  /** The region was just restored, so subscribers should keep their lists of the old generation for now. */
+  /**
+   * Sent only by 0.7.0, whose workers restart in turns and refuse writes meanwhile. The restored replica may lack
+   * running services until their registrars can write again, so subscribers keep their lists of the old generation.
+   */
   readonly settling?: true;
-  /** These workers are restarting for a restore, so subscribers should keep their leased rows from the old lists. */
-  readonly awaited?: readonly string[];
   /** The worker has confirmed with its peers that the fleet has no routers. */
   readonly whole_fleet?: true;
 }

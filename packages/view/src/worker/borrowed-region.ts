@@ -15,7 +15,6 @@ import type { ViewConfig } from "../config.ts";
 import type { SnapshotData } from "../app-snapshot.ts";
 import { regionAgeFunction } from "../sources/ages.ts";
 import type { RegionLink } from "../sources/region-state.ts";
-import { withAwaitedRows } from "../wire/awaited-rows.ts";
 import type { RegionPart } from "../wire/messages.ts";
 import { withLocalCorrections } from "./amend.ts";
 import type { OwnRegion } from "./own-region.ts";
@@ -70,8 +69,6 @@ export class BorrowedRegion {
   /** Whether the region has drained or removed this worker. */
   #isWorkerOutOfService = false;
   #reachesNoPeer = false;
-  /** `#awaitedWorkers` as of the last check, to notice a change. */
-  #lastAwaited = "";
   /** The lender's staleness as of the last check. It is part of every borrowed app's age. */
   #lenderStaleSinceMs: number | undefined;
   #isLenderWholeFleet = false;
@@ -123,8 +120,8 @@ export class BorrowedRegion {
     const isCheckScheduled = this.#cancelCheck !== undefined;
     if (!isCheckScheduled) this.#checkReplica(); // This opens the link if the replica has been stale for long enough.
     // Request the app, unless borrowing is impossible or the app is already subscribed.
-    // A settling agent is stale from its start, so its first lookups wait for the link to connect.
-    const isConnecting = this.#isSettling && this.#options.clock.monotonicMs() < this.#openedMs + CHECK_EVERY_MS;
+    // An agent can be left behind from its start, so its first lookups wait for the link to connect.
+    const isConnecting = this.#isLeftBehind && this.#options.clock.monotonicMs() < this.#openedMs + CHECK_EVERY_MS;
     if (this.#link === undefined || !(this.#hasLender || isConnecting) || this.#link.mirror.get(app) !== undefined)
       return;
     this.#link.subscribe(app, WHOLE_ROWS);
@@ -168,8 +165,7 @@ export class BorrowedRegion {
     // The result is as stale as the worst source that went into it.
     let staleMs = 0;
     if (status === "kept") staleMs = Math.max(staleMs, this.#borrowedStaleMs(app, nowMs));
-    // The old generation lacks the restored apps, so it must not prove an app absent either.
-    if (includesReplicaData || this.#isSettling) staleMs = Math.max(staleMs, this.#replicaStaleMs);
+    if (includesReplicaData) staleMs = Math.max(staleMs, this.#replicaStaleMs);
     return { part, staleMs, ageMs: regionAgeFunction(link.mirror, entry, own.name) };
   }
 
@@ -180,8 +176,6 @@ export class BorrowedRegion {
     if (this.#isWorkerOutOfService || lent.generation > (peers?.generation ?? Infinity)) return lent;
     const inReplica = stateInReplica ?? own.replyOf(app).part;
     const isLenderSilent = this.#statuses.get(app) === "kept";
-    if (isLenderSilent && inReplica !== undefined && this.#awaitedWorkers.length > 0)
-      return withAwaitedRows(inReplica, lent, this.#awaitedWorkers);
     // The region may think that this worker is dead, and lack its latest writes. Correct both from the replica.
     return withLocalCorrections(lent, {
       worker: own.worker,
@@ -204,14 +198,8 @@ export class BorrowedRegion {
     return this.canBorrow || (this.isLenderPeer && this.#link?.isServing === true);
   }
 
-  get #isSettling(): boolean {
-    return this.#options.own.isSettling?.() === true;
-  }
-
-  /** If not empty, a copy from the old generation supplies only the leased rows of these workers. */
-  get #awaitedWorkers(): readonly string[] {
-    const { own } = this.#options;
-    return own.prefersOldLists?.() === true ? [] : (own.awaitedWorkers?.() ?? []);
+  get #isLeftBehind(): boolean {
+    return this.#options.peers?.isLeftBehind?.() === true;
   }
 
   get #replicaStaleMs(): number {
@@ -247,18 +235,15 @@ export class BorrowedRegion {
       this.#options.own.reachesNoPeer?.() === true,
     ];
     const isLenderWholeFleet = this.canBorrow && this.#link?.peers.primary?.isWholeFleet === true;
-    const awaited = this.#awaitedWorkers.join();
     const lenderStaleSinceMs = this.#link?.staleness.sinceMs;
     const affectsAllApps =
       lenderStaleSinceMs !== this.#lenderStaleSinceMs ||
-      awaited !== this.#lastAwaited ||
       isOutOfService !== this.#isWorkerOutOfService ||
       reachesNoPeer !== this.#reachesNoPeer ||
       isLenderWholeFleet !== this.#isLenderWholeFleet;
     this.#isLenderWholeFleet = isLenderWholeFleet;
     this.#isWorkerOutOfService = isOutOfService;
     this.#reachesNoPeer = reachesNoPeer;
-    this.#lastAwaited = awaited;
     this.#lenderStaleSinceMs = lenderStaleSinceMs;
     // If the link has closed, visit the apps that still have a status, so that they return to the replica.
     const apps = this.#link === undefined ? this.#statuses.keys() : this.#link.mirror.apps();
@@ -310,8 +295,8 @@ export class BorrowedRegion {
       const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
       return wasAwaited && mayStillArrive ? "awaited" : undefined;
     }
-    // A replica can stay stale after a restore has settled, but is still better than the data that was reverted.
-    if (entry.part.generation < (this.#options.peers?.generation ?? 0) && !this.#isSettling) return undefined;
+    // Even a stale replica is better than the data that a restore has reverted.
+    if (entry.part.generation < (this.#options.peers?.generation ?? 0)) return undefined;
     // Both the connection as a whole and this app's copy must be up to date.
     const isLive = link.isCurrent && link.whyStale(entry, nowMs) === undefined;
     // The replica of a worker that has missed a restore has the reverted data, and receives no changes. Its copy may
@@ -328,9 +313,6 @@ export class BorrowedRegion {
 
   #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
     const { viewConfig, own } = this.#options;
-    // The last lender has restarted, and its services may have yet to be written again.
-    if (this.#isSettling)
-      return own.prefersOldLists?.() === true || this.#awaitedWorkers.length > 0 || own.replyOf(app).part === undefined;
     // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
     // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;

@@ -20,8 +20,6 @@ export interface RegionPeers {
   readonly connect: Connect<RegionPart>;
   /** The generation of the worker's own replica. */
   readonly generation: number;
-  /** While this is true, a peer of an earlier generation may lend too. */
-  readonly isSettling?: () => boolean;
   /** While this is true, a peer of a later generation may lend too, even if it is stale. */
   readonly isLeftBehind?: () => boolean;
 }
@@ -113,11 +111,11 @@ function connectUnless(
  */
 function whyCannotLend(
   peer: AgentStatus,
-  { generation, isSettling, isLeftBehind }: RegionPeers,
+  { generation, isLeftBehind }: RegionPeers,
   admit: () => boolean,
 ): string | undefined {
-  const isOtherSideOfRestore = (peer.generation < generation ? isSettling : isLeftBehind)?.() === true;
-  if (peer.generation !== generation && !isOtherSideOfRestore)
+  const hasMissedRestore = peer.generation > generation && isLeftBehind?.() === true;
+  if (peer.generation !== generation && !hasMissedRestore)
     return `it has generation ${peer.generation} instead of ${generation}`;
   if (peer.behind === true) return "it has not caught up";
   if ((peer.unreached ?? 0) > 0) return "it reaches less than half of the region";

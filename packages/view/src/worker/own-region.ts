@@ -30,12 +30,6 @@ export interface OwnRegion {
   hasWritten?(app: string, id: string): boolean;
   /** True while the replica cannot store any changes, as on a full disk. */
   isFrozen?(): boolean;
-  /** True after a restore, while the replica may lack services that agents of the old generation still list. */
-  isSettling?(): boolean;
-  /** True at first while settling, when the old generation's lists are better even for apps that the replica has. */
-  prefersOldLists?(): boolean;
-  /** While settling, the workers whose leased rows only the old generation's lists have. */
-  awaitedWorkers?(): readonly string[];
   /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** This agent is cut off, but the routers tell it which other agents of its region are running. */

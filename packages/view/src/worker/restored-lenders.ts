@@ -45,7 +45,7 @@ export class RestoredLenders {
     if (staleMs !== undefined) this.#stale.set(api, standing);
     this.#peerHeardMs = nowMs;
     // Routers and switched workers still prefer their old lists to such a peer's.
-    if (status.settling === true || status.awaited !== undefined) return false;
+    if (status.settling === true) return false;
     this.#newest = newerOf(standing, this.#newest);
     const isBest = this.#rank(standing, nowMs);
     // A peer's first stale response is refused, so that the link tries the other peers first. One may be current.

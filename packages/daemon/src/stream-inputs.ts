@@ -16,6 +16,7 @@ export async function openStreams(
       steps.enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
     },
     onFrame: (stream, bytes) => steps.enqueue({ kind: "stream-frame", stream, bytes }),
+    backlog: steps.queue,
     onFlushed: (stream, bytes) => steps.enqueue({ kind: "stream-flushed", stream, bytes }),
     // `isRefused` means that the peer's port is closed. `onRefused` is unrelated, and reports a rejected certificate.
     onClosed: (stream, reason, isRefused) => steps.enqueue({ kind: "stream-closed", stream, reason, isRefused }),

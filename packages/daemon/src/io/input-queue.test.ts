@@ -106,6 +106,16 @@ test("a full queue does not give way, so it cannot grow", () => {
   expect(taken).toHaveLength(85);
 });
 
+test("a hold ends a congestion, because a paused stream would miss its pings", async () => {
+  const { inlet, taken, give, hold } = start(5);
+  give(1, 1);
+  hold("never");
+  give(2, 300);
+  expect(inlet.isCongested).toBe(true);
+  await new Promise<void>((resolve) => inlet.onceUncongested(resolve));
+  expect(taken).toEqual([1]);
+});
+
 test("a stop runs everything at once, even during a hold", () => {
   const { inlet, taken, give, hold } = start(5);
   hold("never");

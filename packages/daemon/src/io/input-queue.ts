@@ -16,6 +16,11 @@ import { yieldUntilIdle, monotonicMs, SLICE_MS } from "@patina/system";
 
 /** At either limit the queue is full. Steps then run without yielding, and exclusive work is asked to stop. */
 const WAITING_MAX = { steps: 10_000, bytes: 64 << 20 };
+/**
+ * At either limit the queue is congested, and the streams stop reading. The limits are far below those of a full queue,
+ * because writes and timers wait behind the frames, and because every stream can still add the rest of one read.
+ */
+const CONGESTED_FROM = { steps: 256, bytes: 512 << 10 };
 /** The longest slice that steps get to make up for a long wait. */
 const LONG_SLICE_MAX_MS = 100;
 
@@ -41,6 +46,8 @@ export class InputQueue {
   #exclusiveWork: AbortController | undefined;
   /** The number of unfinished calls of `runExclusively`, including those that are still queued. */
   #exclusiveCalls = 0;
+  /** At most one for each stream. */
+  readonly #uncongestedListeners: (() => void)[] = [];
 
   constructor(nowMs = monotonicMs) {
     this.#nowMs = nowMs;
@@ -49,6 +56,16 @@ export class InputQueue {
   /** Also true while the exclusive work is only queued, since a new step would have to wait for it too. */
   get hasExclusiveWork(): boolean {
     return this.#exclusiveCalls > 0;
+  }
+
+  /** False during exclusive work, which can last so long that a paused stream would miss its pings. */
+  get isCongested(): boolean {
+    if (this.#exclusiveWork !== undefined) return false;
+    return this.#waiting.length >= CONGESTED_FROM.steps || this.#waitingBytes >= CONGESTED_FROM.bytes;
+  }
+
+  onceUncongested(listener: () => void): void {
+    this.#uncongestedListeners.push(listener);
   }
 
   enqueue(run: () => void, bytes = 0): void {
@@ -109,6 +126,8 @@ export class InputQueue {
     } finally {
       this.#isRunning = false;
     }
+    if (this.#uncongestedListeners.length > 0 && !this.isCongested)
+      for (const listener of this.#uncongestedListeners.splice(0)) listener();
   }
 
   /** Runs one step, and starts yielding to the event loop if that has used up the time slice. */

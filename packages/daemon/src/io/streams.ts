@@ -18,6 +18,7 @@ import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws
 import { listenError, parseAddress, unmapped } from "@patina/system";
 import { CONNECTIONS_MAX, createGossipServer, type GossipAnswers, HANDSHAKE_TIMEOUT_MS } from "./gossip-server.ts";
 import { ConnectAttempts } from "./connect-attempts.ts";
+import type { InputQueue } from "./input-queue.ts";
 import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.ts";
 
 /**
@@ -30,10 +31,10 @@ const FRAME_OPTIONS = {
   maxPayload: FRAME_BYTES_MAX,
   perMessageDeflate: false,
   /**
-   * One frame per turn of the event loop. Otherwise timers, datagrams and writes would wait for the dozens of frames
-   * that one read can bring.
+   * All frames of a read reach the input queue at once, which does its own yielding. With one frame per turn of the
+   * event loop, a replica whose turns take 60 ms could receive only 16 frames a second from each peer.
    */
-  allowSynchronousEvents: false,
+  allowSynchronousEvents: true,
   /**
    * The timeout is short, because a member is dialled again only after its old stream has closed, and an unreachable
    * member never confirms the close.
@@ -49,6 +50,8 @@ export interface StreamEvents extends GossipAnswers {
   /** `node` is the member that the other end's certificate names. */
   readonly onOpened: (stream: string, direction: "in" | "out", node: NodeId | undefined) => void;
   readonly onFrame: (stream: string, bytes: Uint8Array) => void;
+  /** A stream is not read while too many frames are waiting here, so that TCP slows its sender down. */
+  readonly backlog?: Pick<InputQueue, "isCongested" | "onceUncongested">;
   /** A sent frame of this size has left the send buffer. */
   readonly onFlushed: (stream: string, bytes: number) => void;
   /** `isPortClosed` is true if the host has responded that nothing listens at the address. */
@@ -238,7 +241,13 @@ export class Streams {
     // "open" and "upgrade" fire only for outgoing streams. For incoming ones, `#accept` does the same work itself.
     socket.on("open", () => this.#events.onOpened(stream, "out", authenticatedNode()));
     socket.on("upgrade", (response) => this.#pinger.add(socket, response.socket));
-    socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
+    socket.on("message", (data: RawData) => {
+      const { onFrame, backlog } = this.#events;
+      onFrame(stream, data as Buffer);
+      if (backlog?.isCongested !== true || socket.isPaused) return;
+      socket.pause();
+      backlog.onceUncongested(() => socket.resume());
+    });
     socket.on("error", (thrown: NodeJS.ErrnoException) => {
       reason = messageOf(thrown); // The "close" event follows and reports the reason.
       isPortClosed = thrown.code === "ECONNREFUSED";

@@ -1,7 +1,7 @@
 /** One end of streams on a real socket, with a log of its events. */
 import type { Credentials } from "@patina/security";
 import type { PingLimits } from "../io/stream-pinger.ts";
-import { Streams } from "../io/streams.ts";
+import { type StreamEvents, Streams } from "../io/streams.ts";
 
 export class End {
   static readonly #open: End[] = [];
@@ -16,7 +16,7 @@ export class End {
     this.address = address;
   }
 
-  static async open(credentials?: Credentials, pings?: PingLimits): Promise<End> {
+  static async open(credentials?: Credentials, pings?: PingLimits, handlers?: Partial<StreamEvents>): Promise<End> {
     const told: string[] = [];
     for (let port = 24_000 + (process.pid % 500) * 8; ; port++) {
       const address = `127.0.0.1:${port}`;
@@ -29,6 +29,7 @@ export class End {
         onFlushed: () => undefined,
         onClosed: () => told.push("closed"),
         onRefused: (_from: string, reason: string) => told.push(`refused: ${reason}`),
+        ...handlers,
       };
       let streams: Streams;
       try {

@@ -21,10 +21,6 @@ export function asFirstReleased(schemaSql: string): string {
 
 /** The time limits of the publisher, which sends the region's apps to the routers. */
 export const PUBLISHER = {
-  /** How long the publisher examines changed apps at a time, so that a flood of writes never blocks the thread. */
-  sliceMs: 2,
-  /** The same for a newly elected publisher. Its region sends nothing until it has examined every app. */
-  catchUpSliceMs: 15,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
   /** A deadline is extended by the time that all unfinished requests and responses take at this rate. */

@@ -60,6 +60,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "count-as-current": (it) => it.synced && !it.stale,
   // In 0.5.0, these two were one rule. The election now decides whether an unfit agent has a replacement.
   publish: (it) => it.synced,
+  "withdraw-apps": () => true,
   "stand-for-election": (it) => it.synced && !it.stuck && !it.full,
   "overrule-index": (it) => !it.stale && !it.gaps,
   coordinate: (it) => it.synced && !it.minority,
@@ -97,12 +98,17 @@ test("a lone survivor stays ready, serves, signs and backs up, but claims nothin
   ]);
 });
 
-test("during a restore, both generations stay ready, but only the old one publishes or calls an app absent", () => {
+test("during a restore, both generations stay ready, but only the old one calls an app absent", () => {
   const waiting = replicaStateOf({ ...CURRENT_REPLICA, isAwaitingTurn: () => true });
   const settling = replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => true, staleSinceMs: () => 0 });
   const actions = ["be-ready", "publish", "report-empty", "accept-rows", "expire-leases", "back-up"] as const;
   expect(actions.filter((action) => waiting.may(action))).toEqual(["be-ready", "publish", "report-empty"]);
-  expect(actions.filter((action) => settling.may(action))).toEqual(["be-ready", "accept-rows", "expire-leases"]);
+  expect(actions.filter((action) => settling.may(action))).toEqual([
+    "be-ready",
+    "publish",
+    "accept-rows",
+    "expire-leases",
+  ]);
   expect([waiting.may("list-apps"), settling.may("list-apps")]).toEqual([true, false]);
 });
 
@@ -119,7 +125,10 @@ test.each([
     "isAwaitingTurn",
     "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases act-on-probes",
   ],
-  ["isSettling", "list-apps report-empty call-absent publish stand-for-election coordinate sign back-up act-on-probes"],
+  [
+    "isSettling",
+    "list-apps report-empty call-absent withdraw-apps overrule-index coordinate sign back-up act-on-probes",
+  ],
   ["isLeftBehind", "be-ready stand-for-election"],
   ["isAwaitingPeers", "accept-rows expire-leases"],
   ["isUnrepaired", "replace-old-lists"],

@@ -80,11 +80,13 @@ export const FORBIDDEN_WHILE = {
   /** Reuse responses, blame a peer for its late writes, and trust that the fleet has no routers. */
   "count-as-current": ["behind", "stale"],
   /** Publish the region's apps, if only as a last resort. An agent without the region's data would withdraw them. */
-  publish: ["behind", "settling"],
+  publish: ["behind"],
+  /** As the publisher, remove an app from the index. A peer or a registrar may be about to bring the app's rows. */
+  "withdraw-apps": ["settling"],
   /** Keep its place in the publishers' order. One that cannot receive or save changes would freeze the index. */
-  "stand-for-election": ["behind", "stuck", "unwritable", "settling", "left-behind"],
+  "stand-for-election": ["behind", "stuck", "unwritable", "left-behind"],
   /** As the publisher, overrule any index row that is newer than the replica. */
-  "overrule-index": ["stale", "incomplete"],
+  "overrule-index": ["stale", "incomplete", "settling"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
   coordinate: ["behind", "minority", "awaiting-turn", "settling"],
   /** Be the first choice of a command that any worker could answer, such as a drain. */

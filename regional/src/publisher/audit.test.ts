@@ -27,19 +27,25 @@ class Tiers {
   rowsRead = 0;
   /** Fails the requests of audits for which it returns true. */
   isFailing: (asked: AuditRequest) => boolean = () => false;
+  readonly view;
+  /** The apps that the publisher has read from the replica. */
+  readonly examined: string[] = [];
   #nowMs = 0;
   #due: { readonly atMs: number; readonly input: PublisherInput }[] = [];
 
-  constructor(apps: number, config: PublisherConfig = defaultPublisherConfig) {
+  constructor(apps: number, config: PublisherConfig = defaultPublisherConfig, globals = 1) {
     for (let i = 0; i < apps; i++) this.apps.set(`app-${i}`, "serving");
-    const view = {
-      ...{ nodeId: "a", api: "http://a", mayPublish: true, definition: 1 },
+    this.view = {
+      ...{ nodeId: "a", api: "http://a", mayPublish: true, mayLackApps: false, definition: 1 },
       ...{ voters: () => ["a"], members: () => [], hasGaps: () => false },
       ...{ latestTimestampOf: () => HIGH_WATER, latestRegionTimestamp: () => HIGH_WATER },
       apps: () => [...this.apps.keys()],
-      classOf: (app: string) => this.apps.get(app),
+      classOf: (app: string) => {
+        this.examined.push(app);
+        return this.apps.get(app);
+      },
     };
-    this.publisher = new Publisher({ view, generation: 2, globals: 1, config });
+    this.publisher = new Publisher({ view: this.view, generation: 2, globals, config });
   }
 
   index(app: string, cls: PlacementClass | undefined, generation = 2): void {
@@ -138,6 +144,42 @@ test("the brake sees the ghosts of all rounds together, so a publisher that lack
   tiers.start();
   tiers.run(20 * auditMs);
   expect([tiers.publisher.counts.held, tiers.fib.size]).toEqual([500, 1000]);
+});
+
+test("a settling region publishes at once, but withdraws apps only once it has settled", () => {
+  const tiers = new Tiers(2);
+  for (const app of ["app-0", "leased", "reverted"]) tiers.index(app, "serving", 1);
+  const routes = (): string[] =>
+    tiers.fib.appsAfter("", Infinity).map((app) => `${app} ${tiers.fib.lookup(app)[0]?.generation}`);
+  tiers.view.mayLackApps = true;
+  tiers.start();
+  tiers.run(1500);
+  expect(tiers.told.map(({ kind }) => kind)).toContain("heartbeat");
+  tiers.apps.delete("app-1");
+  tiers.give({ kind: "touched", apps: ["app-1"] });
+  tiers.run(4 * auditMs);
+  expect([routes(), tiers.publisher.counts.held]).toEqual([["app-0 2", "app-1 2", "leased 1", "reverted 1"], 0]);
+
+  tiers.apps.set("leased", "serving");
+  tiers.give({ kind: "touched", apps: ["leased"] });
+  tiers.view.mayLackApps = false;
+  tiers.run(4000);
+  expect(routes()).not.toContain("reverted 1");
+  tiers.run(defaultPublisherConfig.summary.holdDownMs);
+  expect(routes()).toEqual(["app-0 2", "leased 2"]);
+});
+
+test("without routers, a start reads only invalid names, and the first router still gets every app", () => {
+  const tiers = new Tiers(100, defaultPublisherConfig, 0);
+  tiers.apps.set("", "serving");
+  tiers.start();
+  tiers.run(auditMs);
+  expect([tiers.examined, [...tiers.publisher.unpublishable.keys()]]).toEqual([[""], [""]]);
+  expect(tiers.publisher.advertised("app-1")).toBe("serving");
+  tiers.index("app-1", "serving");
+  tiers.give({ kind: "globals", count: 1 });
+  tiers.run(2000);
+  expect(tiers.fib.size).toBe(100);
 });
 
 test("audits go on while apps change all the time", () => {

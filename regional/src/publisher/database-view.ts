@@ -39,6 +39,10 @@ export class DatabaseView implements RegionView {
     return this.#daemon.replica.may("publish");
   }
 
+  get mayLackApps(): boolean {
+    return !this.#daemon.replica.may("withdraw-apps");
+  }
+
   get isImpaired(): boolean {
     return !this.#daemon.replica.may("stand-for-election");
   }

@@ -126,18 +126,18 @@ test("a replaced region logs one error, and stops sending", async () => {
   }
 });
 
-test("an agent tells its peers that it cannot publish while it settles, even before its publisher has started", () => {
-  let isSettling = true;
+test("an agent tells its peers that it cannot publish while it is behind, even before its publisher has started", () => {
+  let hasSynced = false;
   let isFit: (() => boolean) | undefined;
   const daemon = Object.assign(
     processOf(() => undefined),
     {
-      replica: replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => isSettling }),
+      replica: replicaStateOf({ ...CURRENT_REPLICA, hasSynced: () => hasSynced, isSettling: () => true }),
       reportFitnessToPublish: (report: () => boolean) => (isFit = report),
     },
   );
   new PublisherDriver({ daemon, routers: new Routers([api]), holdDownMs: 0, location: undefined }).stop();
   expect(isFit?.()).toBe(false);
-  isSettling = false;
+  hasSynced = true;
   expect(isFit?.()).toBe(true);
 });

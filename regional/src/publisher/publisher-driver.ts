@@ -24,7 +24,7 @@ import {
   type PublisherInput,
   defaultPublisherConfig,
 } from "@patina/publisher";
-import { systemNow } from "@patina/system";
+import { Slices, systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.ts";
 import type { PlacementClass } from "../machines/app-reader.ts";
 import { GlobalClient } from "./global-client.ts";
@@ -40,7 +40,6 @@ import {
 import { RevokedHosts } from "./revoked-hosts.ts";
 import { RequestSender } from "./request-sender.ts";
 import { DatabaseView } from "./database-view.ts";
-import { PUBLISHER } from "../tier.ts";
 
 export interface PublisherDriverOptions {
   readonly daemon: Daemon;
@@ -62,6 +61,7 @@ export class PublisherDriver {
   readonly #sender: RequestSender;
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
+  #isExamining = false;
   #wrongRowCount = 0;
 
   constructor({
@@ -106,7 +106,7 @@ export class PublisherDriver {
     this.#registerHealthWarnings(addressColumn);
     this.#daemon.onEvent((event) => this.#onAgentEvent(event));
     this.#dispatch({ kind: "start" });
-    this.#examineChangedApps();
+    void this.#examineChangedApps();
   }
 
   stop(): void {
@@ -141,11 +141,14 @@ export class PublisherDriver {
     for (const effect of this.#stateMachine.handle(input, systemNow())) this.#perform(effect);
   }
 
-  /** Re-examines as many changed apps as fit into one short time slice. */
-  #examineChangedApps(): void {
-    const sliceMs = this.#stateMachine.isCatchingUp ? PUBLISHER.catchUpSliceMs : PUBLISHER.sliceMs;
-    const until = systemNow().monotonicMs + sliceMs;
-    while (this.#stateMachine.touchedCount > 0 && systemNow().monotonicMs < until) this.#dispatch({ kind: "look" });
+  /** Examines all changed apps, and lets requests and replication go first between the batches. */
+  async #examineChangedApps(): Promise<void> {
+    if (this.#isExamining) return;
+    this.#isExamining = true;
+    const slices = new Slices();
+    for (; this.#stateMachine.touchedCount > 0 && !this.#isStopped; await slices.yieldToRequests())
+      this.#dispatch({ kind: "look" });
+    this.#isExamining = false;
   }
 
   #perform(effect: PublisherEffect): void {
@@ -164,7 +167,7 @@ export class PublisherDriver {
       case "wake":
         return this.#after(effect.afterMs, () => {
           this.#dispatch({ kind: "wake", timer: effect.timer });
-          if (effect.timer.kind === "look") this.#examineChangedApps();
+          if (effect.timer.kind === "look") void this.#examineChangedApps();
         });
       // The remaining effects are only reports for the operator.
       case "role":
@@ -227,7 +230,7 @@ export class PublisherDriver {
    */
   fallbackClass(app: string): PlacementClass | undefined {
     const advertised = this.#stateMachine.advertised(app);
-    if (advertised !== undefined || this.#stateMachine.keepsSummary) return advertised;
+    if (advertised !== undefined || this.#stateMachine.remembersClasses) return advertised;
     return this.#hasApp(app) ? "standby" : undefined;
   }
 

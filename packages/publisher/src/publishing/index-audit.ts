@@ -89,16 +89,17 @@ export class IndexAudit {
 
   /**
    * Returns the rows without their ghosts, except that the last round returns the ghosts of all rounds. `Summary`
-   * blocks the removal of suspiciously many apps, so it must see all ghosts at once.
+   * blocks the removal of suspiciously many apps, so it must see all ghosts at once. While the replica may lack running
+   * apps, it sees none, and a later audit finds them again.
    */
   #deferGhostsToLastRound(rows: readonly IndexRow[], isLastRound: boolean): IndexRow[] {
-    const { summary, config } = this.#parts;
+    const { summary, config, view } = this.#parts;
     const isGhost = (row: IndexRow): boolean =>
       row.class !== undefined && summary.advertisedClassOf(row.app) === undefined;
     // Check the earlier ghosts again, because their apps may have appeared since.
     const ghosts = [...this.#ghosts, ...rows].filter(isGhost);
     const otherRows = rows.filter((row) => !isGhost(row));
     this.#ghosts = isLastRound ? [] : ghosts.slice(0, config.summary.appsMax);
-    return isLastRound ? [...otherRows, ...ghosts] : otherRows;
+    return isLastRound && view.mayLackApps !== true ? [...otherRows, ...ghosts] : otherRows;
   }
 }

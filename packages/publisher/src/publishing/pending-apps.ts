@@ -22,6 +22,8 @@ const UNPUBLISHABLE_MAX = 1000;
 export class PendingApps {
   readonly #view: RegionView;
   readonly #touched = new Set<string>();
+  /** The apps that were missing while the replica could not tell whether they are gone. */
+  readonly #postponed = new Set<string>();
   readonly #unreadable = new Set<string>();
   /** The existing apps whose names routers would reject, with the reasons. */
   readonly unpublishable = new Map<string, string>();
@@ -47,16 +49,23 @@ export class PendingApps {
     for (const app of apps) this.#touched.add(app);
   }
 
+  queuePostponed(): void {
+    this.touch(this.#postponed);
+    this.#postponed.clear();
+  }
+
   /**
    * If there is a new definition, queues all apps, and returns true. That includes the apps that are `known` to the
-   * publisher from the old definition, because they may no longer exist.
+   * publisher from the old definition, because they may no longer exist. Without routers, nothing is published, so
+   * the first scan covers only the invalid names, which an operator must still hear of.
    */
-  queueAllIfRedefined(...known: readonly Iterable<string>[]): boolean {
+  queueAllIfRedefined(hasRouters: boolean, ...known: readonly Iterable<string>[]): boolean {
     const { definition } = this.#view;
     if (definition === this.#definition) return false;
+    const needsAllApps = hasRouters || this.#definition !== undefined;
     this.#definition = definition;
     if (definition === undefined) return false;
-    this.touch(this.#view.apps());
+    this.touch(this.#view.apps().filter((app) => needsAllApps || appNameProblem(app) !== undefined));
     for (const apps of known) this.touch(apps);
     return true;
   }
@@ -76,7 +85,8 @@ export class PendingApps {
       if (remainsUnreadable) continue;
       if (cls === "unreadable") this.#unreadable.add(app);
       else this.#unreadable.delete(app);
-      examined.push({ app, class: cls });
+      if (cls === undefined && this.#view.mayLackApps === true) this.#postponed.add(app);
+      else examined.push({ app, class: cls });
     }
     return examined;
   }

@@ -36,7 +36,6 @@ export interface PublisherOptions {
 export class Publisher {
   readonly #view: RegionView;
   readonly #config: PublisherConfig;
-  #hasRouters: boolean;
   /** Sends index rows, and chooses the router for each request. */
   readonly #outbox: Outbox;
   /** Notices when the publisher's heartbeats stop reaching the routers, so that another agent can stand in. */
@@ -56,16 +55,18 @@ export class Publisher {
   #isPublishing = false;
   /** This agent is elected, but must complete its summary before it publishes. */
   #isCatchingUp = false;
+  /** Whether the replica could lack running apps when this was last checked. */
+  #isWithholdingWithdrawals = false;
 
   constructor({ view, generation, globals, config }: PublisherOptions) {
     checkPublisherConfig(config);
     this.#view = view;
     this.#config = config;
-    this.#hasRouters = globals > 0;
     this.#outbox = new Outbox(config, globals);
     this.#failover = new PublisherFailover(config, view.api);
     this.#rounds = new AuditRounds(config);
     this.#keeper = new SummaryKeeper(view, generation, config, this.#outbox, this.#rounds, this.#effects);
+    this.#keeper.hasRouters = globals > 0;
     this.#role = new RoleReview({
       view,
       config,
@@ -150,6 +151,7 @@ export class Publisher {
   }
 
   #start(now: Now): void {
+    this.#reviewWithdrawals(now);
     this.#role.start(now);
     this.#examineApps(now);
     this.#effects.wakeAfter("role", this.#config.roleMs, now);
@@ -175,12 +177,24 @@ export class Publisher {
 
   /** Runs the election, and acts on the result. */
   #startOrStopPublishing(now: Now): void {
+    this.#reviewWithdrawals(now);
     const isElected = this.#role.review({ isPublishing: this.#isPublishing, hasRouters: this.#hasRouters }, now);
     // A newly elected agent first examines all touched apps. Otherwise, its summary could lack a running app, and its
     // first audit would remove that app from the index.
     this.#isCatchingUp = isElected && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
     else if (isElected !== this.#isPublishing) this.#setPublishing(isElected, now);
+  }
+
+  /** Makes up for the withheld withdrawals once the replica has all apps. No event reports that, so this polls. */
+  #reviewWithdrawals(now: Now): void {
+    const wasWithholding = this.#isWithholdingWithdrawals;
+    this.#isWithholdingWithdrawals = this.#view.mayLackApps === true;
+    if (this.#isWithholdingWithdrawals) return this.#effects.wakeAfter("role", this.#config.roleMs, now);
+    if (!wasWithholding) return;
+    this.#keeper.state?.pending.queuePostponed();
+    this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
+    if (this.#isPublishing) this.#auditor.auditSoon(now);
   }
 
   #setPublishing(publishing: boolean, now: Now): void {
@@ -218,10 +232,11 @@ export class Publisher {
   #onRouterCount(count: number, now: Now): void {
     this.#outbox.resetRouters(count);
     if (this.#hasRouters || count === 0) return;
-    this.#hasRouters = true;
+    this.#keeper.hasRouters = true;
     // A standalone region has got its first routers. Heartbeats and audits begin only when an agent starts to publish,
     // so the publisher steps down, and the election runs again.
     if (this.#isPublishing) this.#setPublishing(false, now);
+    this.#keeper.discardSummary(); // It is empty, so its first audit would withdraw every app.
     this.#effects.wakeAfter("role", this.#config.gatherMs, now);
   }
 
@@ -233,8 +248,8 @@ export class Publisher {
     this.#auditor.auditSoon(now);
   }
 
-  get isCatchingUp(): boolean {
-    return this.#isCatchingUp;
+  get #hasRouters(): boolean {
+    return this.#keeper.hasRouters;
   }
 
   get isPublishing(): boolean {
@@ -243,6 +258,11 @@ export class Publisher {
 
   get keepsSummary(): boolean {
     return this.#keeper.state !== undefined;
+  }
+
+  /** Whether the summary has each app's last class. Without routers, it has none. */
+  get remembersClasses(): boolean {
+    return this.keepsSummary && this.#hasRouters;
   }
 
   /** Touched apps that have not been examined yet. */

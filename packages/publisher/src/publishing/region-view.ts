@@ -20,6 +20,8 @@ export interface RegionView {
   readonly api: string;
   /** Whether this agent's replica has the region's data, without which the agent never publishes. */
   readonly mayPublish: boolean;
+  /** Whether the replica may lack running apps for a few seconds, as after a restore. No app is withdrawn meanwhile. */
+  readonly mayLackApps?: boolean;
   /** Whether the replica cannot keep up with its region, so that this agent should publish only as a last resort. */
   readonly isImpaired?: boolean;
   /** Whether the members accept a later process with this node's id instead, such as a clone of its host. */

@@ -30,6 +30,8 @@ export class SummaryKeeper {
   #state: PublisherState | undefined;
   /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #discardedCounts = { transitions: 0, repaired: 0 };
+  /** Without routers, the summary stays empty, and changed apps are examined only for the operator's reports. */
+  hasRouters = true;
 
   constructor(
     view: RegionView,
@@ -67,7 +69,7 @@ export class SummaryKeeper {
     const publishedApps = summary.apps();
     const appsWaitingForRoom = summary.overflow.apps(); // A region may publish only a limited number of apps.
     // Besides these two lists, this queues all apps in the database.
-    const hasQueuedAllApps = pending.queueAllIfRedefined(publishedApps, appsWaitingForRoom);
+    const hasQueuedAllApps = pending.queueAllIfRedefined(this.hasRouters, publishedApps, appsWaitingForRoom);
     // The `look` timer calls `examineSomeApps`.
     if (hasQueuedAllApps) this.#effects.wakeAfter("look", this.#config.lookAgainMs, now);
   }
@@ -82,6 +84,7 @@ export class SummaryKeeper {
         this.#effects.push({ kind: "unreadable", app });
         continue;
       }
+      if (!this.hasRouters) continue;
       // A vanished app never counts as unchanged. `observedClassOf` is also undefined for an app that is waiting for
       // room in the index, and the summary must learn that such an app is gone.
       const hasVanished = appClass === undefined;
@@ -136,7 +139,7 @@ export class SummaryKeeper {
    */
   advertisedClassOf(app: string): PlacementClass | undefined {
     const summarized = this.#state?.summary.advertisedClassOf(app);
-    const isSummaryComplete = this.#state?.pending.waiting === 0;
+    const isSummaryComplete = this.hasRouters && this.#state?.pending.waiting === 0;
     if (summarized !== undefined || isSummaryComplete) return summarized;
     // The app may not have been examined yet, so read its class from the database.
     if (appNameProblem(app) !== undefined) return undefined;

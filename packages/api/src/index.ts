@@ -42,7 +42,7 @@ export type {
 } from "./routes/access-ports.ts";
 export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.ts";
 export { changesIn } from "./routes/schema-routes.ts";
-export { serve } from "./serve.ts";
+export { kindOfRequest, serve } from "./serve.ts";
 export { socketOptions } from "./socket-options.ts";
 export { JSON_DEPTH_MAX } from "./bodies/json-limits.ts";
 export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.ts";
@@ -72,6 +72,8 @@ export type {
 export { errorOf, problemOf, problemResponse } from "./problem.ts";
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.ts";
 export type { Certificate } from "./server/optional-tls.ts";
+export { type LastingPort, openLastingPort, type Service } from "./server/lasting-port.ts";
+export type { RequestGate, RequestKind, RequestProtocol } from "./server/request-gate.ts";
 export { openPort, type Port, type Protocol } from "./server/port.ts";
 export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.ts";
 export type { ApiSocket } from "./server/api-socket.ts";

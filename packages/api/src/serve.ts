@@ -3,9 +3,11 @@
  * Every route therefore has a permission for the access guard to check, and the compiler ensures that its handler
  * returns the declared type.
  */
+import type { IncomingMessage } from "node:http";
 import { must } from "@patina/base";
 import type { GivenAnswer, PathOf, Route } from "@patina/contract";
 import type { Context, Env, Hono, Next } from "hono";
+import type { RequestKind } from "./server/request-gate.ts";
 
 /**
  * A handler returns either the declared JSON value, or a `Response` for a stream or for text that is already
@@ -42,6 +44,16 @@ function isResponse(answer: unknown): answer is Response {
 /** Returns the declaration with which a handler was registered, or undefined for middleware. */
 export function declarationOf({ handler }: { readonly handler: object }): Route | undefined {
   return DECLARED.get(handler);
+}
+
+/** Finds the kind of a request in the declaration of its route, before the app has seen the request. */
+export function kindOfRequest(app: Hono, { method = "", url = "" }: IncomingMessage): RequestKind {
+  const [matches] = app.router.match(method, URL.parse(url, "http://localhost")?.pathname ?? "");
+  const route = matches.map(([[, it]]) => declarationOf(it)).find((it) => it !== undefined);
+  if (route === undefined) return "ordinary";
+  if (route.isEndless === true) return "endless";
+  const mayWrite = route.right === "write" || route.right === "operate" || route.isSigned === true;
+  return mayWrite && method !== "GET" && route.worksDuringRestore !== true ? "write" : "ordinary";
 }
 
 /**

@@ -35,6 +35,11 @@ export interface RouteDescription {
   readonly isSigned?: true;
   /** The route checks each app that it touches, so callers that are limited to some apps may use it. */
   readonly checksApps?: true;
+  /**
+   * Set if an agent serves the route although it has read a restore, and refuses writes. Any other request that needs
+   * the permission to write or operate, or is signed, then waits for the switch, unless it is a GET.
+   */
+  readonly worksDuringRestore?: true;
   readonly query?: Readonly<Record<string, Parameter>>;
   readonly headers?: Readonly<Record<string, Parameter>>;
   /** The schema of the request's JSON body. */

@@ -77,7 +77,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   agentStore?.start(node, () => aliveIn(driver.members()));
 
   const findings = watchFindings(config, driver, backups, log, agentStore);
-  const listeners = new Listeners({ config, guard: access.guard, security: liveSecurity, metrics, log, closing });
+  const listeners = new Listeners({ ...options, guard: access.guard, security: liveSecurity, metrics, log, closing });
   watchComponents({ findings, access, listeners, security: liveSecurity, time, metrics }, schemas);
   watchDisk({ dataDir, database, findings, closing }, onFatal);
   closing.add(() => findings.close());

@@ -19,7 +19,7 @@ import { type AgentMetrics, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
 import type { EventRecord } from "./events/event-record.ts";
 import type { Feature } from "./feature.ts";
-import type { Listener } from "./listeners/listeners.ts";
+import type { Listener, Listeners } from "./listeners/listeners.ts";
 import { assemble } from "./assemble.ts";
 import type { DaemonOptions, DaemonParts } from "./daemon-parts.ts";
 import { openReaders } from "./sql-processes.ts";
@@ -47,6 +47,8 @@ export class Daemon {
   /** The interface behind the HTTP API. It lets a tier read and write data with the same checks as the API. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
+  /** For features whose clients outlast this agent, or must be answered before it stops. */
+  readonly frontend: Pick<Listeners, "keep" | "whileServing" | "onHold">;
   /** Members that were dead when this agent last ran. */
   readonly deadAtLastStop: ReadonlySet<string>;
   /** The API URLs of all members that this agent knew when it last ran, by node id. */
@@ -78,6 +80,7 @@ export class Daemon {
     const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
+    this.frontend = parts.listeners;
     this.agent = createAgentPort(parts, {
       assertMayWrite: (write) => this.#assertMayWrite(write),
       checkRestrictedWrite: async (rows, patterns) => this.#checkRestrictedWrite(rows, patterns),
@@ -274,7 +277,7 @@ export class Daemon {
     await serveApi(this.#parts, this.agent, context.routes, handlers);
     this.#replication.turns.isServing = true;
     // `notifies` is set if systemd is waiting to hear that the agent has started.
-    if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
+    if (this.#parts.notifies) this.frontend.whileServing(() => notifySystemd(() => this.agent.readiness(), this.log));
   }
 
   /** How long changes have been waiting for a checkpoint. Undefined without an object store. */

@@ -18,6 +18,7 @@ export { readSchema, releaseVersion, runProgram } from "./program.ts";
 export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.ts";
 export { askForSigners, callSigner, type SignerCall } from "./security/signer-client.ts";
 export { checkedByFeatures, type Feature, sectionsOf } from "./feature.ts";
+export { Frontend } from "./listeners/frontend.ts";
 export { anonymousRight, type ListenerAccess, type ListenerAuth } from "./listeners/listener-auth.ts";
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.ts";
 export { revokedDigest } from "./access/revoked-hosts.ts";

@@ -3,7 +3,14 @@
  * the agent's tier (regional agent or router). They are served at `api.address` and, if it is configured, at
  * `api.local`, a second listener for clients on this host.
  */
-import { type AgentPort, agentRoutes, type DirectRoute, type ExtraHandlers, httpProtocol } from "@patina/api";
+import {
+  type AgentPort,
+  agentRoutes,
+  type DirectRoute,
+  type ExtraHandlers,
+  httpProtocol,
+  kindOfRequest,
+} from "@patina/api";
 import { rewriteAt, SalvageFiles, watchRevertedLeases } from "@patina/backup";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
@@ -45,7 +52,7 @@ export async function serveApi(
   const direct: DirectRoute = (url, request) => (hasCaughtUp() ? handlers?.direct?.(url, request) : undefined);
   // `anonymous` is the permission that a listener gives to callers without a credential.
   const protocol: Listener["protocol"] = ({ anonymous }) =>
-    httpProtocol(app, { ...handlers, direct, guard, anonymous });
+    httpProtocol(app, { ...handlers, direct, guard, anonymous, kindOf: (request) => kindOfRequest(app, request) });
 
   await openListeners(parts, protocol);
 }

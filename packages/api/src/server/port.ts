@@ -4,7 +4,7 @@
  * port accepts both plaintext and TLS, so that clients can migrate to TLS one by one.
  */
 import { once } from "node:events";
-import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { registerConnection } from "../access/socket-slots.ts";
@@ -21,6 +21,8 @@ export interface Protocol {
    * encrypted connection arrive here again.
    */
   readonly onConnection: (socket: Socket, startTls?: () => void) => void;
+  /** Sees each new connection before anything is read from it, and may delay it by calling `proceed` later. */
+  readonly admit?: (socket: Socket, proceed: () => void) => void;
   /** Without this, the port has no TLS. */
   readonly tls?: ProtocolTls;
   /** The most open connections. Further ones are closed immediately, unless `PortOptions.isShared` is set. */
@@ -47,6 +49,8 @@ export interface Port {
   readonly port: number;
   /** Uses another certificate for new connections. */
   renew(certificate: Certificate): void;
+  /** Creates a Unix socket's file again if it is gone, as it is after its directory was replaced. */
+  restoreFile(): Promise<void>;
   /** Stops accepting connections, and resolves when all are closed. */
   close(): Promise<void>;
 }
@@ -78,8 +82,9 @@ export async function openPort(
     sockets.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => sockets.delete(socket));
     if (slots !== undefined) registerConnection(slots, socket);
-    if (tls === undefined) onConnection(socket);
-    else tls.accept(socket);
+    const proceed = (): void => (tls === undefined ? onConnection(socket) : tls.accept(socket));
+    if (protocol.admit === undefined) proceed();
+    else protocol.admit(socket, proceed);
   });
   if (slots === undefined) server.maxConnections = connectionsMax;
 
@@ -99,7 +104,12 @@ export async function openPort(
   server.on("error", (error) => onError?.(error));
   const address = server.address();
   const port = address !== null && typeof address === "object" ? address.port : 0;
-  return { port, renew: (renewed) => tls?.renew(renewed), close };
+  const restoreFile = async (): Promise<void> => {
+    if (!("path" in at) || (server.listening && existsSync(at.path))) return;
+    server.close(); // The open connections stay.
+    await bind(server, at);
+  };
+  return { port, renew: (renewed) => tls?.renew(renewed), restoreFile, close };
 }
 
 /**

@@ -3,22 +3,27 @@
  * optional fast path that serves frequent lookups before Hono sees them. The server does not listen itself: `openPort`
  * accepts the connections, handles TLS, and passes them in.
  */
-import { createServer, type IncomingMessage, type RequestListener } from "node:http";
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
+import type { AppError } from "@patina/base";
 import { hasOverdueJobs } from "@patina/system";
 import type { Hono } from "hono";
 import type { Guard } from "../access/guard.ts";
 import type { TierAccess } from "../access/middleware.ts";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.ts";
+import { problemResponse } from "../problem.ts";
 import type { Level } from "../rights.ts";
 import { type DirectRoute, withFastPath } from "./direct-route.ts";
+import { openLastingPort } from "./lasting-port.ts";
 import { limitHeadersAfterOffers, ServerRequest } from "./offers.ts";
 import { limitPipelining } from "./pipelining.ts";
-import { destroyOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.ts";
+import { destroyOnError, type ListenAt, type Port, type PortOptions, type Protocol } from "./port.ts";
 import { refuseUnreadable, responseToUnrouted } from "./refusal.ts";
+import type { RequestGate, RequestKind, RequestProtocol } from "./request-gate.ts";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.ts";
 import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.ts";
+import { takeUpgrades } from "./upgrades.ts";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;
@@ -42,6 +47,8 @@ export interface ExtraHandlers extends TierAccess {
   /** What callers without a credential may do here. */
   readonly anonymous?: Level | undefined;
   readonly limits?: Partial<ServerLimits>;
+  /** Without this, every request is `ordinary`. */
+  readonly kindOf?: (request: IncomingMessage) => RequestKind;
 }
 
 /**
@@ -49,15 +56,33 @@ export interface ExtraHandlers extends TierAccess {
  * error if the address cannot be used.
  */
 export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers & PortOptions = {}): Promise<Port> {
-  return openPort(at, httpProtocol(app, extra), extra);
+  const protocol = httpProtocol(app, extra);
+  const port = await openLastingPort(at, protocol, extra);
+  port.open(protocol);
+  return port;
 }
 
-export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
-  const { sockets = new Map<string, SocketHandler>(), guard, anonymous } = extra;
+export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): RequestProtocol {
+  const { sockets = new Map<string, SocketHandler>(), guard, anonymous, kindOf = () => "ordinary" } = extra;
   const limits = { ...defaultServerLimits, ...extra.limits };
-  const listener = requestListener(app, extra, limits);
   const admitSocket: AdmitSocket = async (request, path, need) =>
     guard?.admit(apiRequestOf(request, anonymous, request.socket), { ...need, route: `GET ${path}` });
+  return {
+    handler: { onRequest: requestListener(app, extra, limits), kindOf, ...serveSockets(sockets, admitSocket, limits) },
+    createServer: (gate) => httpServer(gate, limits, sockets.size > 0),
+    refuse: refuseRequest,
+  };
+}
+
+function refuseRequest(_request: IncomingMessage, response: ServerResponse, error: AppError): void {
+  const problem = problemResponse(error);
+  problem
+    .text()
+    .then((body) => response.writeHead(problem.status, Object.fromEntries(problem.headers)).end(body))
+    .catch(() => response.destroy());
+}
+
+function httpServer(gate: RequestGate, limits: ServerLimits, hasSockets: boolean): Protocol {
   const { headerBytesMax } = limits;
   const server = createServer(
     {
@@ -66,10 +91,11 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
       keepAliveTimeout: IDLE_MS_MAX,
       maxHeaderSize: headerBytesMax,
     },
-    afterOverdueJobs((request, response) => destroyOnError(request.socket, () => listener(request, response))),
+    afterOverdueJobs((request, response) => destroyOnError(request.socket, () => gate.onRequest(request, response))),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
-  const closeSockets = serveSockets(server, sockets, admitSocket, limits);
+  // Without a listener Node ignores upgrade offers, and answers such requests normally.
+  const closeUpgraded = hasSockets ? takeUpgrades(server, limits.upgradeWaitMs, gate.onUpgrade.bind(gate)) : undefined;
   limitHeadersAfterOffers(server, headerBytesMax);
   server.emit("listening"); // Node starts to time out stalled requests only after this event.
   return {
@@ -78,7 +104,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
     connectionsMax: limits.connectionsMax,
     lastAnswersMs: LAST_ANSWERS_MS,
     close: () => {
-      closeSockets();
+      closeUpgraded?.();
       server.close(); // Also ends idle connections.
     },
   };

@@ -3,7 +3,7 @@
  * path has one handler, and its own limits on the number of sockets and on the size of incoming messages. The caller's
  * permission is checked before the connection is upgraded.
  */
-import type { IncomingMessage, Server } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { WebSocketServer } from "ws";
@@ -12,8 +12,8 @@ import type { AdmittedRequest } from "../access/lease.ts";
 import type { Caller, Need } from "../rights.ts";
 import { destroyOnError } from "./port.ts";
 import { refuse } from "./refusal.ts";
+import type { RequestHandler } from "./request-gate.ts";
 import type { ServerLimits } from "./server-limits.ts";
-import { takeUpgrades } from "./upgrades.ts";
 import { type ApiSocket, wrapWebSocket } from "./api-socket.ts";
 
 /**
@@ -43,15 +43,11 @@ interface SocketEndpoint {
   readonly socketsMax: number;
 }
 
-/** The returned function closes every socket. */
 export function serveSockets(
-  server: Server,
   handlers: ReadonlyMap<string, SocketHandler>,
   admit: AdmitSocket,
   limits: ServerLimits,
-): () => void {
-  // Without a listener Node ignores upgrade offers, and answers such requests normally.
-  if (handlers.size === 0) return () => undefined;
+): Required<Pick<RequestHandler, "onUpgrade" | "close">> {
   // Each path has its own limit, so that the connections of workers cannot crowd out clients' watches.
   const endpoints = new Map<string, SocketEndpoint>();
   for (const [path, { messageBytesMax = MESSAGE_BYTES_MAX, socketsMax = limits.socketsMax }] of handlers) {
@@ -59,7 +55,7 @@ export function serveSockets(
     endpoints.set(path, { webSockets, slots: new ConnectionSlots<Socket>(socketsMax), socketsMax });
   }
 
-  const onUpgrade = async (request: IncomingMessage, stream: Socket, head: Buffer): Promise<void> => {
+  const upgrade = async (request: IncomingMessage, stream: Socket, head: Buffer): Promise<void> => {
     const [path = "/"] = (request.url ?? "/").split("?");
     const handler = handlers.get(path);
     const endpoint = endpoints.get(path);
@@ -75,14 +71,20 @@ export function serveSockets(
       await refuse(thrown, stream);
     }
   };
-  const closeUpgradedStreams = takeUpgrades(server, limits.upgradeWaitMs, onUpgrade);
+  const streams = new Set<Socket>();
 
-  return () => {
-    closeUpgradedStreams();
-    for (const { webSockets } of endpoints.values()) {
-      for (const socket of webSockets.clients) socket.terminate();
-      webSockets.close();
-    }
+  return {
+    onUpgrade: (request, stream, head) => {
+      streams.add(stream.once("close", () => streams.delete(stream)));
+      upgrade(request, stream, head).catch(() => stream.destroy());
+    },
+    close: () => {
+      for (const stream of streams) stream.destroy();
+      for (const { webSockets } of endpoints.values()) {
+        for (const socket of webSockets.clients) socket.terminate();
+        webSockets.close();
+      }
+    },
   };
 }
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
-type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => Promise<void>;
+type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => void;
 
 /**
  * Calls `onUpgrade` once a connection's earlier responses have been sent. If they take longer than `waitMs`, or
@@ -16,10 +16,10 @@ type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => Pro
 export function takeUpgrades(server: Server, waitMs: number, onUpgrade: OnUpgrade): () => void {
   const lastAnswers = new WeakMap<Socket, ServerResponse>();
   const taken = new Set<Socket>();
-  const upgradeAfterEarlierResponses: OnUpgrade = async (request, stream, head) => {
+  const upgradeAfterEarlierResponses = async (...[request, stream, head]: Parameters<OnUpgrade>): Promise<void> => {
     const earlier = lastAnswers.get(stream);
     if (earlier?.destroyed === false) await once(earlier, "close", { signal: AbortSignal.timeout(waitMs) });
-    if (stream.writable) await onUpgrade(request, stream, head);
+    if (stream.writable) onUpgrade(request, stream, head);
     else stream.destroy();
   };
   server.on("request", ({ socket }, response) => lastAnswers.set(socket, response));

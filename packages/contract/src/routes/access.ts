@@ -138,6 +138,7 @@ export const accessRoutes = declare({
     summary:
       "Revokes a token at every agent, together with the tokens that it created. A second request gets status 404.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     query: { issued: oneOf("Keeps the tokens that this token created valid.", "keep") },
     answer: revoked,
@@ -188,6 +189,7 @@ export const accessRoutes = declare({
     at: "POST /v1/revocations",
     summary: "Permanently revokes a token, a client certificate or a host, together with the tokens that it created.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: lazy(() => {
       const error = "must be token:ID, certificate:SERIAL or host:CLUSTER/NODE";

@@ -195,6 +195,7 @@ export const clusterRoutes = declare({
     at: "POST /v1/scrubs",
     summary: "Recomputes every digest from the tables, and lists the buckets whose rows do not match.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: named("Scrubbed", () => {
       const finding = z.object({ table: z.string(), bucket: z.int(), expected: z.string(), found: z.string() });

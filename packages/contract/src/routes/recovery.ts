@@ -104,6 +104,7 @@ export const recoveryRoutes = declare({
     summary:
       "Takes a full checkpoint now. A second request takes another, which shares unchanged objects with the first within a day.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     status: 201,
     answer: manifest,
@@ -118,6 +119,7 @@ export const recoveryRoutes = declare({
     at: "POST /v1/checkpoints/:id/verify",
     summary: "Checks that a checkpoint can be restored.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     query: { data: flag("If false, checks only the manifest.") },
     answer: named("Verified", () =>
@@ -133,6 +135,7 @@ export const recoveryRoutes = declare({
     at: "POST /v1/checkpoints/:id/drill",
     summary: "Test-restores a checkpoint and compares it with the recorded digest.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     status: 201,
     answer: named("Drill", () =>
@@ -176,6 +179,7 @@ export const recoveryRoutes = declare({
     at: "POST /v1/checkpoint-probes",
     summary: "Writes a small object, by which the caller recognizes this agent's store.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: named("StoreProbe", () => z.object({ key: z.string() })),
   },
@@ -183,6 +187,7 @@ export const recoveryRoutes = declare({
     at: "POST /v1/store-moves",
     summary: "Performs this agent's part of one step of a move to another checkpoint store.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: named("StoreMoveStep", () =>
       z.strictObject({
@@ -213,6 +218,7 @@ export const recoveryRoutes = declare({
     summary:
       "Checks whether this agent could restore now: it can read the store, has the disk space, and would start again. Changes nothing.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: named("PlannedRestore", () =>
       z.strictObject({
@@ -234,6 +240,7 @@ export const recoveryRoutes = declare({
     summary:
       "Builds and opens the database of a planned restore beside this agent's own, so that it can switch at once. Changes no data. Repeat the request to learn the outcome, and to keep the stage.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: named("PlannedGeneration", () =>
       z.strictObject({
@@ -256,6 +263,7 @@ export const recoveryRoutes = declare({
     at: "DELETE /v1/restore-stage/:checkpoint",
     summary: "Deletes the stage of this checkpoint, unless its restore has been committed.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: named("DiscardedStage", () => z.object({ discarded: z.boolean() })),
   },
@@ -277,6 +285,7 @@ export const recoveryRoutes = declare({
     at: "POST /v1/generation/check",
     summary: "Checks now whether a newer generation exists. If so, the agent restarts from it in its turn.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: named("Generation", () => z.object({ generation: z.int().optional().describe("Absent without a store.") })),
   },
@@ -324,6 +333,7 @@ export const recoveryRoutes = declare({
     at: "DELETE /v1/salvage/:id",
     summary: "Stops reporting a file of saved rows. The file stays on the disk.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: named("Dismissed", () => z.object({ dismissed: z.string() })),
   },

@@ -292,6 +292,7 @@ export const tierRoutes = declare({
     at: "PUT /v1/switches",
     summary: "Switches features, tables and origins off or on, at once. Restarts keep the setting.",
     right: "operate",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: lazy(() => z.strictObject(switchFields())),
     hint: `Send {"tables": [], "origins": [], "features": []}; the features are ${FEATURES.join(", ")}.`,

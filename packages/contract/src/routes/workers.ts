@@ -262,6 +262,7 @@ export const workerRoutes = declare({
       "Takes or renews a lease for ten seconds. A scheduler chooses a name and sends `{}`, and its lease covers the ids `WORKER/NAME/…`. The names docker, file, consul and k8s:CLUSTER[:NAMESPACE] belong to `patina register`.",
     query: LEASE_QUERY,
     right: "write",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: registrarReport,
     answer: leased,
@@ -276,6 +277,7 @@ export const workerRoutes = declare({
       ),
     },
     right: "write",
+    worksDuringRestore: true,
     isRepeatable: true,
     answer: leased,
   },
@@ -284,6 +286,7 @@ export const workerRoutes = declare({
     summary:
       "Reports that `patina register` cannot read a source, and for how long. The report lasts ten seconds or until the next renewal, and does not affect the lease.",
     right: "write",
+    worksDuringRestore: true,
     isRepeatable: true,
     body: lazy(() => z.object({ error: z.string().min(1).max(TEXT_MAX), seconds: z.int().min(0) })),
     answer: leased,

@@ -1,19 +1,22 @@
 /**
  * Opens the TCP ports and Unix sockets on which an agent serves clients, for the HTTP API and for optional features.
- * Every listener gets the API's access rules and the member's TLS certificate, including later renewals, and is closed
- * when the agent stops.
+ * Every listener gets the API's access rules and the member's TLS certificate, including later renewals. With a
+ * `Frontend`, the ports outlast the agent, which gets clients only between `resume` and `hold`. Without one, each port
+ * serves at once, and is closed when the agent stops.
  */
-import { type Certificate, type Guard, openPort, type Protocol } from "@patina/api";
+import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
+import { type Certificate, type Guard, type LastingPort, openLastingPort, type Service } from "@patina/api";
 import type { Credentials } from "@patina/security";
-import { type CleanupStack, listenError, parseAddress } from "@patina/system";
+import { type CleanupStack, listenError, monotonicMs, parseAddress, type Stop } from "@patina/system";
 import type { AccessParts } from "../access/access.ts";
+import type { Frontend, Lasting, Tenant } from "./frontend.ts";
 import { type ListenerAccess, ListenerAuth } from "./listener-auth.ts";
 
 export interface Listener extends ListenerAccess {
   /** The listener's name in errors and log lines, which is usually its configuration key. */
   readonly name: string;
   /** Creates the handler of connections, which must check each request with `auth` before it responds. */
-  readonly protocol: (auth: ListenerAuth) => Protocol;
+  readonly protocol: (auth: ListenerAuth) => Service;
   /** Set if the protocol does not identify its callers, so that only the socket's file permissions protect it. */
   readonly hasNoCallers?: true;
 }
@@ -21,14 +24,26 @@ export interface Listener extends ListenerAccess {
 interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
   readonly guard: Guard;
   readonly closing: CleanupStack;
+  readonly frontend?: Frontend | undefined;
 }
 
-export class Listeners {
+/** How long the running requests get to finish before a switch. All other clients are waiting meanwhile. */
+const LAST_ANSWERS_MS = 500;
+const ANSWERED_CHECK_EVERY_MS = 2;
+
+export class Listeners implements Tenant {
   readonly #parts: ListenersParts;
   readonly #faults: string[] = [];
+  readonly #ports = new Map<LastingPort, Service>();
+  /** What runs only while the agent is serving, each with the function that stops it if it is running. */
+  readonly #tasks = new Map<() => Stop, Stop | undefined>();
+  readonly #holdListeners = new Set<() => void>();
+  #isServing: boolean;
 
   constructor(parts: ListenersParts) {
     this.#parts = parts;
+    this.#isServing = parts.frontend === undefined;
+    if (parts.frontend !== undefined) parts.closing.add(parts.frontend.enlist(this));
   }
 
   /**
@@ -47,19 +62,88 @@ export class Listeners {
       { api: config.api, guard, onRefused: (code) => metrics.onApiRefused(code) },
       listener,
     );
-    const port = await openPort(listenAt, listener.protocol(auth), {
-      // If callers are identified, the limit on connections is divided fairly among them.
-      isShared: listener.hasNoCallers !== true,
-      certificate: security && certificateOf(security.credentials),
-      onError: ({ message }) => log.warn({ key: name, error: message }, "a listener could not accept a connection"),
-    }).catch((thrown: unknown) => {
-      throw listenError(thrown as NodeJS.ErrnoException, name, address);
+    const service = listener.protocol(auth);
+    const certificate = security && certificateOf(security.credentials);
+    let port: LastingPort | undefined;
+    closing.add(async () => {
+      port?.release(service);
+      // The handlers of the disconnected clients clean up at the end of this turn, and may still need the database.
+      await nextTurn();
+      await nextTurn();
     });
-    closing.add(async () => port.close());
+    try {
+      // If callers are identified, the limit on connections is divided fairly among them.
+      const options = { isShared: listener.hasNoCallers !== true, certificate, onError: acceptWarner(log, name) };
+      port = await this.keep(name, async () => openLastingPort(listenAt, service, options));
+      await port.restoreFile();
+    } catch (thrown) {
+      if (port === undefined && !("handler" in service)) service.close?.();
+      throw listenError(thrown as NodeJS.ErrnoException, name, address);
+    }
+    this.#ports.set(port, service);
+    if (this.#isServing) port.open(service);
+    else if (certificate !== undefined) port.renew(certificate);
     security?.follow((credentials) => port.renew(certificateOf(credentials)));
     if (auth.fault !== undefined) this.#faults.push(auth.fault);
     log.info({ key: name, address }, "listening");
   }
+
+  /** Opens something that lasts as long as the ports, unless an earlier agent has opened it under the same key. */
+  async keep<T extends Lasting>(key: string, open: () => Promise<T>): Promise<T> {
+    const { frontend, closing } = this.#parts;
+    if (frontend !== undefined) return frontend.keep(key, open);
+    const opened = await open();
+    closing.add(async () => opened.close());
+    return opened;
+  }
+
+  /** Calls `start` when this agent gets the clients, and the function that it returns when the agent loses them. */
+  whileServing(start: () => Stop): void {
+    this.#tasks.set(start, this.#isServing ? start() : undefined);
+    this.#parts.closing.add(() => this.#stopTask(start));
+  }
+
+  /**
+   * Calls `listener` when a switch begins, or soon if it has begun, so that a request can end its wait and respond. The
+   * returned function removes the listener.
+   */
+  onHold(listener: () => void): Stop {
+    if (!this.#isServing) queueMicrotask(listener);
+    this.#holdListeners.add(listener);
+    return () => void this.#holdListeners.delete(listener);
+  }
+
+  resume(): void {
+    this.#isServing = true;
+    for (const [start, stop] of this.#tasks) this.#tasks.set(start, stop ?? start());
+    for (const [port, service] of this.#ports) port.open(service);
+  }
+
+  holdWrites(holds: boolean): void {
+    for (const port of this.#ports.keys()) port.holdWrites(holds);
+  }
+
+  async hold(): Promise<void> {
+    this.#isServing = false;
+    const ports = [...this.#ports.keys()];
+    for (const port of ports) port.hold();
+    for (const listener of this.#holdListeners) listener();
+    const areAnswered = ports.map((port) => port.watchRunning(["write", "ordinary"]));
+    const untilMs = monotonicMs() + LAST_ANSWERS_MS;
+    while (!areAnswered.every((it) => it()) && monotonicMs() < untilMs) await delay(ANSWERED_CHECK_EVERY_MS);
+    // Only now, because DNS must still reflect the writes that were acknowledged meanwhile.
+    for (const start of this.#tasks.keys()) this.#stopTask(start);
+  }
+
+  #stopTask(start: () => Stop): void {
+    this.#tasks.get(start)?.();
+    this.#tasks.set(start, undefined);
+  }
+}
+
+/** A function of its own, because the port keeps the result, and must not keep the agent with it. */
+function acceptWarner(log: ListenersParts["log"], key: string): (error: Error) => void {
+  return ({ message }) => log.warn({ key, error: message }, "a listener could not accept a connection");
 }
 
 function certificateOf({ certificate, key, ca }: Credentials): Certificate {

@@ -10,7 +10,7 @@ import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Catalog } from "@patina/view";
 import { AnswerCache, type CachedAnswer, type Question } from "./answer-cache.ts";
-import { type Waiter, WaitingQueries } from "./waiting-queries.ts";
+import { type OnHold, type Waiter, WaitingQueries } from "./waiting-queries.ts";
 
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;
@@ -21,9 +21,10 @@ export class Answers {
   readonly #monotonicMs: () => number;
   readonly #changes = new EventEmitter().setMaxListeners(0);
   readonly #cache: AnswerCache;
-  readonly #waiting = new WaitingQueries();
+  readonly #waiting: WaitingQueries;
 
-  constructor(catalog: Catalog, monotonicMs: () => number) {
+  constructor(catalog: Catalog, monotonicMs: () => number, onHold?: OnHold) {
+    this.#waiting = new WaitingQueries(onHold);
     this.#catalog = catalog;
     this.#monotonicMs = monotonicMs;
     this.#cache = new AnswerCache(catalog, monotonicMs);

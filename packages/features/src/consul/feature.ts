@@ -41,7 +41,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
     const getApi = lazy(async () => openApi(context));
     const getRelay = lazy(async () => {
       const { relayTo } = await import("./relay.ts");
-      return relayTo(await getApi(), context.routers);
+      return relayTo(await getApi(), context.routers, (listener) => context.daemon.frontend.onHold(listener));
     });
     serve(context.routes, API.relayConsul, async (c) => {
       const isRouter = "memoryIndex" in context;
@@ -73,7 +73,11 @@ function openApi({ daemon, followCatalog, onCallerUnknown }: RegionalContext): C
   // The agent's description in `/v1/agent/self`.
   const self = { datacenter: cluster.name, node: worker, host };
   // Caches responses, and runs blocking queries.
-  const answers = new Answers(catalog, () => systemNow().monotonicMs);
+  const answers = new Answers(
+    catalog,
+    () => systemNow().monotonicMs,
+    (listener) => daemon.frontend.onHold(listener),
+  );
   const registrations = new OwnRegistrations(catalog, answers, self);
   // Track the services that this agent registers, so that a lookup can wait until the catalog has them.
   daemon.onEvent((event) => {

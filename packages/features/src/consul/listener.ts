@@ -5,7 +5,7 @@
  * - The normal routes (`catalogRoutes`) serve all other requests, after `admit` has authenticated the caller.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { apiRequestOf, httpProtocol, type AdmittedRequest, type Protocol, quickRequestOf } from "@patina/api";
+import { apiRequestOf, httpProtocol, type AdmittedRequest, quickRequestOf, type RequestProtocol } from "@patina/api";
 import { SCOPES } from "@patina/consul-protocol";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
@@ -19,7 +19,7 @@ const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLo
 /** Clients request these paths before they look up a service, so even a token limited to some apps may use them. */
 const APP_INDEPENDENT_PATHS = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 
-export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
+export function consulListener(api: CatalogApi, auth: ListenerAuth): RequestProtocol {
   const directAnswers = new DirectAnswers(api);
   return httpProtocol(
     catalogRoutes(api, async (c) => admit(api, auth, c)),

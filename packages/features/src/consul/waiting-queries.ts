@@ -4,6 +4,7 @@
  */
 import { FairShares } from "@patina/base";
 import { ConsulError } from "@patina/consul-protocol";
+import type { Daemon } from "@patina/daemon";
 import { defaultConsulLimits } from "./limits.ts";
 
 const JITTER_STEPS = 64;
@@ -16,14 +17,21 @@ export interface Waiter {
   readonly gone: AbortSignal;
 }
 
+export type OnHold = Daemon["frontend"]["onHold"];
+
 export class WaitingQueries {
   readonly #waiting = new FairShares<AbortController>();
   /** Counts all waits so far, to give each a different jitter. */
   #waits = 0;
+  readonly #onHold: OnHold | undefined;
+
+  constructor(onHold?: OnHold) {
+    this.#onHold = onHold;
+  }
 
   /**
-   * Runs `work` as one of the waiting queries. Its signal aborts on the timeout, when the client disconnects, or when
-   * the query is evicted to make room for another caller.
+   * Runs `work` as one of the waiting queries. Its signal aborts on the timeout, when the client disconnects, when the
+   * query is evicted to make room for another caller, or when the agent is about to switch to restored data.
    */
   async run(
     waitMs: number,
@@ -43,12 +51,14 @@ export class WaitingQueries {
     const jitter = (this.#waits++ % JITTER_STEPS) / JITTER_STEPS / 16;
     const timer = setTimeout(() => waitEnded.abort(), waitMs * (1 + jitter));
     gone.addEventListener("abort", () => waitEnded.abort(), { once: true });
+    const stopListening = this.#onHold?.(() => waitEnded.abort());
     this.#waiting.hold(waitEnded, share);
     try {
       await work(waitEnded.signal);
     } finally {
       this.#waiting.delete(waitEnded);
       clearTimeout(timer);
+      stopListening?.();
     }
   }
 }

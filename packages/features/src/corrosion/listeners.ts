@@ -3,7 +3,7 @@
  * use Patina unchanged. `feature.ts` calls this if either is configured. This file also builds the `CorrosionAgent`
  * adapter, through which the protocol code in `http/` and `admin/` reaches the running agent.
  */
-import { changesIn, type Protocol, type Requester } from "@patina/api";
+import { changesIn, type Requester, type RequestProtocol } from "@patina/api";
 import { AppError } from "@patina/base";
 import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
 import type { ReaderPool } from "@patina/queries";
@@ -11,16 +11,11 @@ import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { adminConnections } from "./admin/admin-socket.ts";
 import { type CorrosionAgent, defaultCorrosionLimits as limits } from "./ports.ts";
-import { httpConnections } from "./http/connections.ts";
+import { httpConnections, LAST_ANSWERS_MS } from "./http/connections.ts";
 import { TableUpdates } from "./http/table-updates.ts";
 import { ApplyLag } from "./apply-lag.ts";
 
 const ADMIN_CONNECTIONS_MAX = 64;
-/**
- * How long running requests get to finish at shutdown. The listener then cuts off each stream without a final line,
- * because Corrosion's Rust client resumes a stream only after a broken connection.
- */
-const LAST_ANSWERS_MS = 200;
 
 const ADMIN_SOCKET: Requester = {
   caller: { name: "the admin socket" },
@@ -64,7 +59,7 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
 }
 
 /** Builds the HTTP protocol, and reports database changes to its update streams and to the lag measurement. */
-function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): Protocol {
+function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): RequestProtocol {
   const updates = new TableUpdates(agent);
   daemon.onEvent((event) => {
     if (event.kind !== "changed") return;
@@ -72,12 +67,7 @@ function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): Protocol
     if (event.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) updates.onNewSchema();
     if (event.source === "remote") lag.onApplied();
   });
-  return {
-    ...httpConnections(agent, updates),
-    tls: { names: ["h2", "http/1.1"], silentMs: limits.silentMs },
-    connectionsMax: limits.connectionsMax,
-    lastAnswersMs: LAST_ANSWERS_MS,
-  };
+  return httpConnections(agent, updates);
 }
 
 function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: ApplyLag): CorrosionAgent {

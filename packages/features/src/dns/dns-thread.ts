@@ -14,20 +14,29 @@ import { NamePublisher, type PublisherOptions } from "./name-publisher.ts";
 import {
   type DnsThreadData,
   type DnsThreadEvent,
+  type NameQuestion,
   STALLED_AFTER_MS,
   type ToDnsThread,
   type ToMainThread,
 } from "./protocol.ts";
+import type { InheritedName } from "./published-names.ts";
+import type { Bytes } from "./wire.ts";
 
-interface DnsThreadOptions extends Omit<MainThreadChannelOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
-  /** Whether an operator has switched DNS off. */
-  readonly isOff: () => boolean;
+interface DnsThreadOptions extends Pick<DnsThreadData, "address" | "config"> {
   /** Overrides the path of the thread's compiled entry point, for callers that run from the TypeScript sources. */
   readonly program?: URL;
 }
 
+export interface DnsAgent extends Omit<MainThreadChannelOptions, "rules"> {
+  /** Whether an operator has switched DNS off. */
+  readonly isOff: () => boolean;
+}
+
+/** The thread outlasts an agent. While none is attached, it serves its cache, and other queries wait. */
 export interface DnsThread {
-  /** Call this when the result of `isOff` may have changed. */
+  /** Resolves the names with this agent, until the returned function is called. */
+  attach(agent: DnsAgent): Stop;
+  /** Call this when the result of the agent's `isOff` may have changed. */
   syncOffSwitch(): void;
   /** Returns how many machines were left out of responses for lack of room since the last call. */
   takeOmittedMachineCount(): number;
@@ -43,24 +52,24 @@ const CATCH_UP_CHECK_EVERY_MS = 20;
 
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
-  const { address, config, onFault, program = new URL("./dns.worker.ts", import.meta.url) } = options;
+  const { address, config, program = new URL("./dns.worker.ts", import.meta.url) } = options;
   const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
-  const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));
-  syncOffSwitch();
+  let latest: DnsAgent | undefined;
+  const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(latest?.isOff() === true));
 
   const { port1, port2: port } = new MessageChannel();
   const workerData: DnsThreadData = { address, config, port, isOff, leftOut };
   // There is deliberately no "error" listener. If the thread crashes, the process exits, and its service manager
   // restarts it.
   const worker = new Worker(program, { workerData, transferList: [port], resourceLimits: RESOURCE_LIMITS });
-  const stopServing = serveNames(port1, { ...options, rules: config.rules });
+  const channel = new NameChannel(port1);
   const close = async (): Promise<void> => {
     await worker.terminate();
-    stopServing();
+    channel.close();
   };
   worker.on("message", (event: DnsThreadEvent) => {
-    if (event.kind === "fault") onFault(event.message);
+    if (event.kind === "fault") latest?.onFault(event.message);
   });
   try {
     // The thread's first message says whether it could listen.
@@ -71,9 +80,12 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
     await close();
     throw thrown;
   }
-  // The switch may have changed while the thread was starting.
-  syncOffSwitch();
   return {
+    attach: (agent) => {
+      latest = agent;
+      syncOffSwitch();
+      return channel.attach({ ...agent, rules: config.rules });
+    },
     syncOffSwitch,
     takeOmittedMachineCount: () => Number(Atomics.exchange(leftOut, 0, 0n)),
     close,
@@ -90,38 +102,77 @@ export interface MainThreadChannelOptions extends Omit<PublisherOptions, "send">
   readonly ownLists?: OwnLists | undefined;
 }
 
-/** Serves the main thread's end of the message channel. */
-export function serveNames(port: MessagePort, options: MainThreadChannelOptions): Stop {
-  const { lookup = lookUpInTurn, forOthers, ownLists } = options;
-  const send = (message: ToDnsThread): void => port.postMessage(message);
-  const names = new NamePublisher({ ...options, send });
-  // After a stall, a heartbeat makes the DNS thread trust its cache again, so all updates must be sent before it.
-  const heartbeat = new Heartbeat(options, () => {
-    names.flush();
-    send({ kind: "heartbeat", isOutdated: ownLists?.areOutdated() === true });
-  });
-  ownLists?.onChanged(() => heartbeat.beatSoon());
-  heartbeat.beatSoon();
-  const addressesOf = async (host: string, priority: LookupTurn): Promise<readonly string[]> => {
+/** The main thread's end of the message channel, which one agent after another serves. */
+export class NameChannel {
+  readonly #port: MessagePort;
+  /** The DNS thread asks only once, so the next agent has to answer these. That thread limits their number. */
+  readonly #openQuestions = new Map<Bytes, NameQuestion>();
+  /** What the previous agent has left in the cache. */
+  #inherited: readonly InheritedName[] | undefined;
+  #agent: { readonly names: NamePublisher; readonly heartbeat: Heartbeat } | undefined;
+  /** The latest agent's way to look up host names, which needs no database. */
+  #hosts: Pick<MainThreadChannelOptions, "lookup" | "forOthers"> = {};
+
+  constructor(port: MessagePort) {
+    this.#port = port;
+    port.on("message", (message: ToMainThread) => this.#onMessage(message));
+  }
+
+  attach(options: MainThreadChannelOptions): Stop {
+    const { lookup, forOthers, ownLists } = options;
+    const names = new NamePublisher({ ...options, send: (message) => this.#send(message) });
+    // After a stall, a heartbeat makes the DNS thread trust its cache again, so all updates must be sent before it.
+    const heartbeat = new Heartbeat(options, () => {
+      names.flush();
+      this.#send({ kind: "heartbeat", isOutdated: ownLists?.areOutdated() === true });
+    });
+    this.#agent = { names, heartbeat };
+    this.#hosts = { lookup, ...(forOthers && { forOthers }) };
+    if (this.#inherited !== undefined) names.inherit(this.#inherited);
+    this.#inherited = undefined;
+    for (const question of this.#openQuestions.values()) names.answer(question);
+    ownLists?.onChanged(() => heartbeat.beatSoon());
+    heartbeat.beatSoon();
+    return () => this.#detach();
+  }
+
+  close(): void {
+    this.#detach();
+    this.#port.close();
+  }
+
+  #detach(): void {
+    if (this.#agent === undefined) return;
+    this.#agent.heartbeat.close();
+    this.#inherited = this.#agent.names.close();
+    this.#agent = undefined;
+    this.#send({ kind: "switching" });
+  }
+
+  #send(message: ToDnsThread): void {
+    if (message.kind === "names") for (const [name] of message.answers) this.#openQuestions.delete(name);
+    this.#port.postMessage(message);
+  }
+
+  #onMessage(message: ToMainThread): void {
+    if (message.kind === "question") {
+      this.#openQuestions.set(message.question.name, message.question);
+      this.#agent?.names.answer(message.question);
+    } else if (message.kind === "in-use") this.#agent?.names.noteInUse(message.keys);
+    // The DNS thread suspects a stall. From a message handler, `setImmediate` alone would run before overdue timers.
+    else if (message.kind === "heartbeat-wanted") setTimeout(() => this.#agent?.heartbeat.beatSoon());
+    else {
+      void this.#addressesOf(message.host, message.turn)
+        .catch(() => undefined)
+        .then((addresses) => this.#send({ kind: "addresses", id: message.id, addresses }));
+    }
+  }
+
+  async #addressesOf(host: string, priority: LookupTurn): Promise<readonly string[]> {
+    const { lookup = lookUpInTurn, forOthers } = this.#hosts;
     const found = (await lookup(host, priority)).map(({ address }) => address);
     return forOthers?.(host, found) ?? found;
-  };
-  port.on("message", (message: ToMainThread) => {
-    if (message.kind === "question") names.answer(message.question);
-    else if (message.kind === "in-use") names.noteInUse(message.keys);
-    // The DNS thread suspects a stall. From a message handler, `setImmediate` alone would run before overdue timers.
-    else if (message.kind === "heartbeat-wanted") setTimeout(() => heartbeat.beatSoon());
-    else {
-      void addressesOf(message.host, message.turn)
-        .catch(() => undefined)
-        .then((addresses) => send({ kind: "addresses", id: message.id, addresses }));
-    }
-  });
-  return () => {
-    heartbeat.close();
-    names.close();
-    port.close();
-  };
+  }
 }
 
 /**

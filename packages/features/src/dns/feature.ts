@@ -10,7 +10,7 @@ import { Counter } from "@prometheus-io/client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.ts";
 import { createLoopbackRewriter } from "../own-name.ts";
-import type { DnsThread } from "./dns-thread.ts";
+import type { DnsAgent, DnsThread } from "./dns-thread.ts";
 
 /** The most records in one response. More would not fit into a datagram, and clients try only a few anyway. */
 const RECORDS_MAX = 16;
@@ -70,27 +70,23 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
     const { startDnsThread } = await import("./dns-thread.ts");
-    thread = await startDnsThread({
-      address,
-      config: {
-        domain,
-        ...lifetimes,
-        defersToConsul,
-        rules: { ...endpointRules, addressColumn, only },
-        recordsMax: RECORDS_MAX,
-      },
+    const rules = { ...endpointRules, addressColumn, only };
+    const settings = { domain, ...lifetimes, defersToConsul, rules, recordsMax: RECORDS_MAX };
+    thread = await daemon.frontend.keep("dns", async () => startDnsThread({ address, config: settings }));
+    const agent: DnsAgent = {
       view,
       nowMs: monotonicMs,
       isCatchingUp: () =>
         !daemon.replica.may("count-as-current") && daemon.members().some(({ state }) => isUpFor("presence", state)),
+      isSettling: () => daemon.replica.is("settling"),
       ownRegion,
       ownLists,
       // Rewrites addresses for other hosts: this host's name may resolve to a loopback address, which they cannot use.
       forOthers: createLoopbackRewriter(daemon),
       isOff: () => isSwitchedOff("dns"),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
-    });
+    };
     onSwitched?.(() => thread.syncOffSwitch());
-    daemon.onStop(async () => thread.close());
+    daemon.frontend.whileServing(() => thread.attach(agent));
   },
 };

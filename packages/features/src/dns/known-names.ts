@@ -14,6 +14,7 @@ import {
   type NameState,
   type SentMeaning,
   STALLED_AFTER_MS,
+  SWITCH_MS_MAX,
   type ToDnsThread,
   type ToMainThread,
 } from "./protocol.ts";
@@ -68,6 +69,7 @@ export class KnownNames<Prepared> {
   /** Whether the last heartbeat said that other agents may have newer lists. */
   isOutdated = false;
   #heartbeatMs: number;
+  #stalledAfterMs = STALLED_AFTER_MS;
   /** True from the detection of a stall until the next heartbeat. */
   #hasStalled = false;
   /** The cache hits to report. Without the reports, the main thread would evict even a busy name as idle. */
@@ -98,7 +100,7 @@ export class KnownNames<Prepared> {
 
   /** Whether the heartbeat is overdue. At the start of a stall, this also asks the main thread for a heartbeat. */
   isMainThreadStalled(): boolean {
-    if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
+    if (this.#options.nowMs() - this.#heartbeatMs < this.#stalledAfterMs) return false;
     // The whole process may merely have been paused. In that case, the main thread answers this request at once.
     if (!this.#hasStalled) this.#send({ kind: "heartbeat-wanted" });
     this.#hasStalled = true;
@@ -149,10 +151,12 @@ export class KnownNames<Prepared> {
   #onMessage(message: ToDnsThread): void {
     if (message.kind === "names") this.#onNames(message);
     else if (message.kind === "addresses") this.#lookups.get(message.id)?.(message.addresses);
-    else this.#onHeartbeat(message.isOutdated === true);
+    else if (message.kind === "switching") this.#onHeartbeat(this.isOutdated, SWITCH_MS_MAX);
+    else this.#onHeartbeat(message.isOutdated === true, STALLED_AFTER_MS);
   }
 
-  #onHeartbeat(isOutdated: boolean): void {
+  #onHeartbeat(isOutdated: boolean, stalledAfterMs: number): void {
+    this.#stalledAfterMs = stalledAfterMs;
     this.isOutdated = isOutdated;
     this.#heartbeatMs = this.#options.nowMs();
     if (this.#heartbeatMs - this.#lastReportMs >= REPORT_USE_EVERY.ms) this.#reportUse();

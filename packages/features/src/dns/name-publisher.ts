@@ -8,12 +8,14 @@
  *
  * The DNS thread serves a current name by itself. For an outdated name, each query has to ask the main thread, which
  * may be waiting for the disk, so the refresh comes as soon as possible. `flush` sends all updates in one message.
+ *
+ * After a switch to restored data, the new agent's publisher inherits the cache, and resolves every name again.
  */
 import { AppError } from "@patina/base";
 import { type AppChangeKind, type AppSnapshot, defaultViewConfig, type View } from "@patina/view";
 import { type Meaning, type NameOptions, resolveName } from "./names.ts";
 import { caseSensitiveKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.ts";
-import { type PublishedName, PublishedNames } from "./published-names.ts";
+import { type InheritedName, type PublishedName, PublishedNames } from "./published-names.ts";
 import { RefreshScheduler } from "./refresh-scheduler.ts";
 import type { Bytes } from "./wire.ts";
 
@@ -22,6 +24,8 @@ export interface PublisherOptions extends NameOptions {
   readonly nowMs: () => number;
   readonly send: (message: ToDnsThread) => void;
   readonly onFault: (thrown: unknown) => void;
+  /** Whether the agent has just switched to restored data, and calls apps unknown until its peers have reconnected. */
+  readonly isSettling?: () => boolean;
 }
 
 /** The most questions that may be waiting for an app's data at once. Further such questions get SERVFAIL. */
@@ -34,9 +38,14 @@ const WAITS_MAX = 5;
 /** The shortest interval between checks for expired names, because each check scans all names that can expire. */
 const EXPIRY_STEP_MS = 50;
 const PENDING_RETRY_MS = 250;
+/** For this long after a switch, an inherited name keeps its cached answer if the new agent calls its app unknown. */
+const INHERITED_MS_MAX = 15_000;
+/** Even an agent that is not settling needs a moment to load its index, or to reach the routers again. */
+const RECONNECT_MS = 2000;
+const UNSETTLED_RETRY_MS = 50;
 
-/** Names the app whose data has to arrive before a name can be resolved. */
-type Pending = Extract<Meaning, { kind: "pending" }>;
+/** Names the app whose data has to arrive before a name can be resolved, unless the whole agent is `unsettled`. */
+type Pending = Extract<Meaning, { kind: "pending" }> | { readonly kind: "unsettled" };
 
 export class NamePublisher {
   readonly #options: PublisherOptions;
@@ -52,6 +61,7 @@ export class NamePublisher {
   /** True while a flush is scheduled or running, so that `#flushSoon` does not schedule another. */
   #isFlushDue = false;
   #waitingQuestions = 0;
+  #switchedMs = -Infinity;
   #isClosed = false;
 
   constructor(options: PublisherOptions) {
@@ -64,6 +74,18 @@ export class NamePublisher {
     );
   }
 
+  /** Takes over the names that the previous agent has left in the cache. From now on, none is served unchecked. */
+  inherit(names: readonly InheritedName[]): void {
+    this.#switchedMs = this.#options.nowMs();
+    const { regions } = this.#options.view;
+    for (const inherited of names.toReversed()) {
+      const name = { ...inherited, isInherited: true, dependencies: [], regions, listener: () => {}, isCurrent: true };
+      this.#names.add(name);
+      this.#invalidate(name);
+    }
+    this.flush();
+  }
+
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
   answer(question: NameQuestion, waits = 0): void {
     if (this.#isClosed) return;
@@ -72,6 +94,9 @@ export class NamePublisher {
     try {
       const found = this.#getCachedOrResolve(question);
       if (!isPending(found)) resolved = found;
+      // The DNS thread limits the number of open questions.
+      else if (found.kind === "unsettled" || (!mayWait() && this.#isUnsettled()))
+        return void setTimeout(() => this.answer(question, waits), UNSETTLED_RETRY_MS);
       else if (mayWait()) return this.#waitForApp(found, question, waits);
     } catch (thrown) {
       this.#reportIfUnexpected(thrown);
@@ -109,10 +134,20 @@ export class NamePublisher {
     this.#refreshes.planNextStep(this.#nextExpiryCheckMs);
   }
 
-  close(): void {
+  /** Returns the names that stay in the DNS thread's cache, the most recently used first. */
+  close(): InheritedName[] {
+    this.flush();
     this.#isClosed = true;
     this.#refreshes.close();
+    const names = this.#names.all();
     this.#names.clear();
+    return names.map(({ key, question, kind, machines, askedMs }) => ({ key, question, kind, machines, askedMs }));
+  }
+
+  /** Whether an app may be unknown only because of the switch. */
+  #isUnsettled(): boolean {
+    const sinceMs = this.#options.nowMs() - this.#switchedMs;
+    return sinceMs < RECONNECT_MS || (sinceMs < INHERITED_MS_MAX && this.#options.isSettling?.() === true);
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
@@ -121,6 +156,7 @@ export class NamePublisher {
     const cached = this.#names.get(question.lowerName) ?? this.#names.get(caseSensitiveKey(question.name));
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
+      !cached.isInherited &&
       cached.dependencies.every((snapshot) => snapshot.touchAndCheckServable(nowMs));
     if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
     cached.askedMs = nowMs;
@@ -128,7 +164,7 @@ export class NamePublisher {
     return cached;
   }
 
-  #waitForApp({ app, need }: Pending, question: NameQuestion, waits: number): void {
+  #waitForApp({ app, need }: Extract<Pending, { kind: "pending" }>, question: NameQuestion, waits: number): void {
     const answerAgain = (): void => {
       this.#waitingQuestions--;
       this.answer(question, waits + 1);
@@ -141,25 +177,31 @@ export class NamePublisher {
   #resolveAndSend(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = resolveName(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
-    const sent = forDnsThread(meaning, question, dependencies);
+    const isUnknown = meaning.kind === "unknown" && meaning.reason === undefined;
+    const mayKeep = before?.isInherited === true && this.#options.nowMs() - this.#switchedMs < INHERITED_MS_MAX;
+    const kept = isUnknown && mayKeep ? before : undefined;
+    if (isUnknown && kept === undefined && this.#isUnsettled()) return { kind: "unsettled" };
+    const sent = kept === undefined ? JSON.stringify(forDnsThread(meaning, question, dependencies)) : undefined;
     const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
     // While routers are down, `web` may be unknown although `Web` is known. A lower-case key would apply the result
     // "unknown" to both spellings, so an unknown name gets a case-sensitive key.
     const isCaseSensitive = dependsOnCase || meaning.kind === "unknown";
     const name: PublishedName = {
-      key: isCaseSensitive ? caseSensitiveKey(question.name) : question.lowerName,
-      question,
+      key: kept?.key ?? (isCaseSensitive ? caseSensitiveKey(question.name) : question.lowerName),
+      question: kept?.question ?? question,
+      kind: kept?.kind ?? meaning.kind,
+      isInherited: kept !== undefined,
       dependencies,
       regions: this.#options.view.regions,
-      machines: countMachines(dependencies),
+      machines: kept?.machines ?? countMachines(dependencies),
       listener: (change) => this.#onAppChanged(name, change, hasRecords),
       askedMs,
       isCurrent: false,
     };
     if (before !== undefined) this.#names.delete(before.key);
-    this.#names.add(name, meaning.kind);
+    this.#names.add(name);
     for (const snapshot of dependencies) snapshot.dependents.add(name.listener);
-    this.#unsentStates.set(name.key, { meaning: JSON.stringify(sent), isCurrent: false });
+    this.#unsentStates.set(name.key, { meaning: sent, isCurrent: false });
     this.#markCurrentIfLatest(name);
     return name;
   }
@@ -184,7 +226,9 @@ export class NamePublisher {
     try {
       // A snapshot is renewed, and stays the latest, if the app has changed only in columns that no caller needs.
       const isUnaffected =
-        name.regions === view.regions && name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
+        !name.isInherited &&
+        name.regions === view.regions &&
+        name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
       if (isUnaffected) return this.#markCurrentIfLatest(name);
       const found = view.inBackground(() => this.#resolveAndSend(name.question, name, name.askedMs));
       if (isPending(found) && this.#names.includes(name)) {
@@ -217,7 +261,8 @@ export class NamePublisher {
     // for the queries that are waiting now, but must not be served from the cache afterwards.
     if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.#invalidate(name);
     this.#refreshes.delete(name);
-    this.#expireAt(name, Math.min(...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
+    const keptUntilMs = name.isInherited ? this.#switchedMs + INHERITED_MS_MAX : Infinity;
+    this.#expireAt(name, Math.min(keptUntilMs, ...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));
     this.#setState(name, "current");
   }
 

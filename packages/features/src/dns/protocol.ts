@@ -16,6 +16,9 @@ import type { Bytes, Query } from "./wire.ts";
  */
 export const STALLED_AFTER_MS = 8000;
 
+/** Replaces `STALLED_AFTER_MS` during a switch to restored data, in which no agent sends heartbeats. */
+export const SWITCH_MS_MAX = 60_000;
+
 export interface DnsConfig {
   /** The server's domain, in lower case and without a trailing dot. */
   readonly domain: string;
@@ -85,6 +88,8 @@ export type ToDnsThread =
     }
   /** Sent every second. If the heartbeats stop, the cache may be outdated, so the DNS thread stops serving it. */
   | { readonly kind: "heartbeat"; readonly isOutdated?: boolean }
+  /** The agent is stopping, and another will follow in this process. The cache is the best that there is until then. */
+  | { readonly kind: "switching" }
   /** The result of a host name lookup. `addresses` is undefined if the lookup failed. */
   | { readonly kind: "addresses"; readonly id: number; readonly addresses: readonly string[] | undefined };
 

@@ -20,6 +20,9 @@ const ABSENT_NAMES_MAX = 2000;
 export interface PublishedName {
   readonly key: Bytes;
   readonly question: NameQuestion;
+  readonly kind: SentMeaning["kind"];
+  /** Set while the DNS thread still has the meaning that the previous agent of this process gave the name. */
+  readonly isInherited: boolean;
   /** The snapshots from which the name was resolved. */
   readonly dependencies: readonly AppSnapshot[];
   /** The regions that were known when the name was resolved. */
@@ -34,6 +37,9 @@ export interface PublishedName {
   isCurrent: boolean;
 }
 
+/** What the next agent must know about a cached name. It refers to nothing of the agent that has resolved the name. */
+export type InheritedName = Pick<PublishedName, "key" | "question" | "kind" | "machines" | "askedMs">;
+
 export class PublishedNames {
   readonly #existing: LRUCache<Bytes, PublishedName>;
   readonly #absent: LRUCache<Bytes, PublishedName>;
@@ -46,9 +52,9 @@ export class PublishedNames {
     this.#absent = new LRUCache({ max: ABSENT_NAMES_MAX, dispose: onRemoved });
   }
 
-  add(name: PublishedName, kind: SentMeaning["kind"]): void {
+  add(name: PublishedName): void {
     this.delete(name.key); // An earlier entry with this key may be in either cache.
-    const cache = kind === "exists" ? this.#existing : this.#absent;
+    const cache = name.kind === "exists" ? this.#existing : this.#absent;
     cache.set(name.key, name);
   }
 

@@ -5,8 +5,8 @@
  */
 import { AppError } from "@patina/base";
 import type { CorrosionAgent } from "../ports.ts";
-import { Exchange, JSON_TYPE, type Request, type Response } from "./exchange.ts";
-import { genericHttpError } from "./wording.ts";
+import type { Request, Response } from "./exchange.ts";
+import { refuse } from "./routes.ts";
 
 const HEADER = "patina-caught-up";
 
@@ -18,11 +18,12 @@ export function withCaughtUpCheck(agent: CorrosionAgent, next: Listener): Listen
     if (agent.hasCaughtUp()) return next(request, response);
     response.setHeader(HEADER, "false");
     if (request.headers[HEADER] !== "required") return next(request, response);
-    const { status, message } = genericHttpError(
+    refuse(
+      request,
+      response,
       new AppError("not-ready", "this agent has not caught up with its cluster, so it may lack rows", {
         hint: "Use another agent, or try again in a moment.",
       }),
     );
-    new Exchange(request, response).answer(status, message, JSON_TYPE);
   };
 }

@@ -6,9 +6,11 @@
 import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
+import type { Protocol, RequestGate, RequestProtocol } from "@patina/api";
 import type { CorrosionAgent } from "../ports.ts";
 import { withCaughtUpCheck } from "./caught-up.ts";
-import { requestListener } from "./routes.ts";
+import type { Request, Response } from "./exchange.ts";
+import { kindOf, refuse, requestListener } from "./routes.ts";
 import type { TableUpdates } from "./table-updates.ts";
 
 /** HTTP/2's connection preface starts with these bytes, and no HTTP/1.1 method does. */
@@ -16,15 +18,22 @@ const PREFACE = "PRI";
 /** The memory that one HTTP/2 connection may use for unsent responses before its new requests are rejected. */
 const SESSION_MEGABYTES_MAX = 128;
 
-export interface HttpConnections {
-  readonly onConnection: (socket: Socket) => void;
-  /** Stops the server. The caller has to close the sockets itself. */
-  readonly close: () => void;
+/**
+ * How long running requests get to finish at shutdown. The listener then cuts off each stream without a final line,
+ * because Corrosion's Rust client resumes a stream only after a broken connection.
+ */
+export const LAST_ANSWERS_MS = 200;
+
+export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): RequestProtocol {
+  return {
+    handler: { onRequest: withCaughtUpCheck(agent, requestListener(agent, updates)), kindOf },
+    createServer: (gate) => httpServers(gate, agent.limits),
+    refuse,
+  };
 }
 
-export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): HttpConnections {
-  const { silentMs, streamsMax } = agent.limits;
-  const listener = withCaughtUpCheck(agent, requestListener(agent, updates));
+function httpServers(gate: RequestGate, { silentMs, streamsMax, connectionsMax }: CorrosionAgent["limits"]): Protocol {
+  const listener = (request: Request, response: Response): void => gate.onRequest(request, response);
   const http1Server = createServer({ requestTimeout: silentMs, keepAliveTimeout: silentMs }, listener);
   const settings = { maxConcurrentStreams: streamsMax };
   const http2Server = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);
@@ -44,5 +53,11 @@ export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): H
     };
     socket.on("readable", detectProtocol).once("close", () => clearTimeout(timeout));
   };
-  return { onConnection, close: () => void http1Server.close() };
+  return {
+    onConnection,
+    tls: { names: ["h2", "http/1.1"], silentMs },
+    connectionsMax,
+    lastAnswersMs: LAST_ANSWERS_MS,
+    close: () => void http1Server.close(),
+  };
 }

@@ -4,7 +4,8 @@
  * A thrown `HttpError` carries a complete error response. Any other error is converted into Corrosion's format.
  */
 import { unescape } from "node:querystring";
-import { asAppError, ERRORS } from "@patina/base";
+import type { RequestKind } from "@patina/api";
+import { type AppError, asAppError, ERRORS } from "@patina/base";
 import type { CorrosionAgent } from "../ports.ts";
 import { parseJson } from "./bodies.ts";
 import { Exchange, JSON_TYPE, jsonHttpError, HttpError, type Request, type Response } from "./exchange.ts";
@@ -20,6 +21,16 @@ interface Route {
   readonly right: "read" | "write";
   /** `name` is the path segment that matched `:name`. */
   readonly handle: (exchange: Exchange, name: string) => unknown;
+}
+
+export function kindOf({ url = "" }: Request): RequestKind {
+  if (/^\/v1\/transactions\b/.test(url)) return "write";
+  return /^\/v1\/(subscriptions|updates)\b/.test(url) ? "endless" : "ordinary";
+}
+
+export function refuse(request: Request, response: Response, error: AppError): void {
+  const { status, message } = genericHttpError(error);
+  new Exchange(request, response).answer(status, message, JSON_TYPE);
 }
 
 export function requestListener(

@@ -34,7 +34,7 @@ import {
 import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
 import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.ts";
-import { type MainThreadChannelOptions, serveNames, startDnsThread } from "../dns-thread.ts";
+import { type MainThreadChannelOptions, NameChannel, startDnsThread } from "../dns-thread.ts";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../dns.worker.ts", import.meta.url);
@@ -242,15 +242,21 @@ async function serve(given: Partial<DnsOptions> & Pick<DnsOptions, "view">): Pro
     onFault: (thrown) => expect.unreachable(String(thrown)),
     ...given,
   };
-  const server = await (options.inThread === true
-    ? startDnsThread({ ...options, program: THREAD })
-    : startHere(options));
+  const server = await (options.inThread === true ? startInThread(options) : startHere(options));
   onTestFinished(async () => server.close());
   return new Served(server, port, options.view);
 }
 
+async function startInThread(options: DnsOptions): ReturnType<typeof startDnsThread> {
+  const thread = await startDnsThread({ ...options, program: THREAD });
+  thread.attach(options);
+  return thread;
+}
+
 async function startHere(options: DnsOptions): Promise<DnsServer> {
   const { port1, port2 } = new MessageChannel();
-  onTestFinished(serveNames(port1, { ...options, rules: options.config.rules }));
+  const channel = new NameChannel(port1);
+  channel.attach({ ...options, rules: options.config.rules });
+  onTestFinished(() => channel.close());
   return DnsServer.start({ ...options, port: port2 });
 }

@@ -100,6 +100,7 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
     askHost: askHostsOverHttp(daemon),
     savedDownNodes: openDownNodesFile(daemon),
   });
+  daemon.onStop(() => workerTracking.workers.stop());
   return { peerFinder, publisher, workerTracking };
 }
 

@@ -6,6 +6,9 @@ import { stat, statfs } from "node:fs/promises";
 import { Gauge, Histogram, type Registry } from "@prometheus-io/client";
 import { LoopDelay } from "./loop-delay.ts";
 
+/** It never stops, so the successive agents of a process share it, like the event loop itself. */
+let loopDelay: LoopDelay | undefined;
+
 /** In seconds. They range from a response served from memory to a request that times out. */
 export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10];
 
@@ -46,7 +49,7 @@ export function addDiskGauges(registry: Registry, databasePath: string): void {
 
 export function addProcessGauges(registry: Registry): void {
   const registers = [registry];
-  const delay = new LoopDelay();
+  const delay = (loopDelay ??= new LoopDelay());
   new Gauge({
     name: "patina_event_loop_delay_p99_seconds",
     help: "Event loop delay since the last scrape, 99th percentile.",

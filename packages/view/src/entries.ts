@@ -98,6 +98,7 @@ export class Entries {
 
   close(): void {
     this.#cancelSweep?.();
+    this.#cancelSweep = () => undefined; // Keeps a late request from starting the sweeps again.
   }
 
   /** Validates a new app's name, and counts the app in `#appCount`. A full view drops unknown names first. */

@@ -25,6 +25,7 @@ export class View {
   #waitingRequests = 0;
   /** False during `inBackground`, when the agent reads for its own purposes. */
   #isClientRequest = true;
+  #isClosed = false;
 
   constructor(options: ViewOptions) {
     this.#options = options;
@@ -81,6 +82,7 @@ export class View {
       releaseSlot: this.acquireWaitingSlot(),
       watchApp: (listener) => this.watch(app, listener, watchedNeed),
       readApp: () => this.subscribeAndRead(app, watchedNeed),
+      isClosed: () => this.#isClosed,
       done,
     });
   }
@@ -160,6 +162,7 @@ export class View {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#entries.close();
   }
 }

@@ -12,12 +12,14 @@ interface WaitingRequest {
   /** Calls the listener when the app changes, until the returned function is called. */
   readonly watchApp: (listener: () => void) => () => void;
   readonly readApp: () => AppSnapshot;
+  /** Whether the agent has stopped. It has disconnected the client, and its database may be closed. */
+  readonly isClosed: () => boolean;
   /** Receives the first snapshot that is not pending. */
   readonly done: (snapshot: AppSnapshot) => void;
 }
 
 export function waitWhilePending(first: AppSnapshot, request: WaitingRequest): void {
-  const { clock, releaseSlot, watchApp, readApp, done } = request;
+  const { clock, releaseSlot, watchApp, readApp, isClosed, done } = request;
   let cancelTimer: Cancel | undefined;
   // A listener must not read the app synchronously, because the change may be only half applied.
   const stopWatching = watchApp(() => checkAfter(0));
@@ -33,6 +35,7 @@ export function waitWhilePending(first: AppSnapshot, request: WaitingRequest): v
   }
 
   function check(): void {
+    if (isClosed()) return;
     const snapshot = readApp();
     if (snapshot.isPending) return checkAtExpiry(snapshot);
     releaseSlot();

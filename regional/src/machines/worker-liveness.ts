@@ -90,6 +90,7 @@ export class WorkerLiveness {
   #isReplaced = false;
   #memberCount = 0;
   #ticks = 0;
+  #isStopped = false;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(daemon: Inputs, { routerReports, askHost, savedDownNodes }: LivenessSources) {
@@ -116,6 +117,11 @@ export class WorkerLiveness {
     });
     for (const worker of this.#daemon.database.workers.all().values()) this.#namesToEvaluate.add(worker);
     this.refresh();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    clearTimeout(this.#timer);
   }
 
   /** Refreshes the states if something has changed or may have timed out. Call it every second. */
@@ -149,6 +155,7 @@ export class WorkerLiveness {
   }
 
   #refreshSoon(): void {
+    if (this.#isStopped) return;
     if (this.#memberCount <= IMMEDIATE_REFRESH_MEMBERS_MAX) this.refresh();
     else this.#timer ??= setTimeout(() => this.refresh(), GATHER_MS).unref();
   }

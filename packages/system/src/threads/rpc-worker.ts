@@ -68,7 +68,7 @@ export class RpcWorker<Request> {
   #onReply(reply: ThreadReply): void {
     const waiting = this.#pendingByTicket.get(reply.ticket);
     this.#pendingByTicket.delete(reply.ticket);
-    if (this.#pendingByTicket.size === 0)
+    if (this.#pendingByTicket.size === 0 && !this.#isClosed)
       this.#idleTimer = setTimeout(() => this.#stopIdleWorker(), UNUSED_MS_MAX).unref();
     if (reply.ok) return waiting?.resolve(reply.result);
     waiting?.reject(errorOf(reply));

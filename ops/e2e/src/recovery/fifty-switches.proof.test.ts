@@ -1,0 +1,114 @@
+/**
+ * A worker and a router, each alone in its cluster and with every feature on, are rolled back fifty times under
+ * traffic. PATINA_SWITCHES changes the number.
+ */
+import { API } from "@patina/contract";
+import { Fleet, type Host, NO_CREDENTIALS, outputOf, type Settings, until } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { BusyClients } from "../testing/busy-clients.ts";
+import { logInAt, whereIs } from "../testing/listeners.ts";
+import type { Usage } from "../testing/usage-probe.ts";
+
+const SWITCHES = Number(process.env["PATINA_SWITCHES"] ?? 50);
+const PROBE = new URL("../testing/usage-probe.ts", import.meta.url);
+const GOOD = "10.1.1.1";
+const BAD = "10.9.9.9";
+/** By how much the least usage of the last fifth may exceed that of the second. The first fills caches. */
+const GROWTH_MAX: Usage = {
+  threadObjects: 2,
+  childObjects: 2,
+  heapBytes: 4 << 20,
+  residentBytes: 48 << 20,
+  threads: 2,
+  children: 1,
+  descriptors: 8,
+  timers: 12,
+  listeners: 0,
+};
+
+function everyFeature({ role, corrosion, postgres, xds, ip, ports, dns }: Host): Settings {
+  return {
+    ...NO_CREDENTIALS,
+    "corrosion.address": corrosion,
+    "postgres.address": postgres,
+    "xds.address": xds,
+    "consul.address": `${ip}:${ports.consul}`,
+    "dns.address": dns,
+    "prometheus.discovery": true,
+    ...(role === "regional" && { "history.enabled": true }),
+  };
+}
+
+async function usageOf(host: Host): Promise<Usage> {
+  const reports = (): string[] => host.log().match(/(?<=^usage ).*\n/gm) ?? [];
+  const before = reports().length;
+  process.kill(host.pid, "SIGUSR2");
+  await until(`${host.name} reports its usage`, () => reports().length > before);
+  return JSON.parse(reports().at(-1) ?? "") as Usage;
+}
+
+function leaksIn(samples: readonly Usage[]): string[] {
+  const fifth = Math.ceil(samples.length / 5);
+  return (Object.keys(GROWTH_MAX) as (keyof Usage)[]).flatMap((what) => {
+    const values = samples.map((it) => it[what]);
+    process.stdout.write(`${what}: ${values.join(" ")}\n`);
+    const growth = Math.min(...values.slice(-fifth)) - Math.min(...values.slice(fifth, 2 * fifth));
+    return growth > GROWTH_MAX[what] ? [`${what} grew by ${growth}`] : [];
+  });
+}
+
+/** Starts the parts that an agent loads only on demand. */
+async function useOtherFeatures(host: Host): Promise<void> {
+  const paths = ["/metrics", "/v1/discovery/prometheus", "/v1/overview", "/v1/timeline", "/ui/"];
+  for (const path of paths) await (await fetch(host.plainApi + path)).text();
+  const session = await logInAt(host, "");
+  expect((await session.query("SELECT 1 AS one")).rows).toEqual([{ one: 1 }]);
+}
+
+test("fifty rollbacks of both tiers fail no request, and leak nothing", { timeout: 3_600_000 }, async () => {
+  const options = { hosts: { global: 1, iad: 1 }, machines: 0, restarts: false, settings: everyFeature };
+  const fleet = await Fleet.start(options);
+  onTestFinished(async () => fleet.stop());
+  const worker = fleet.host("iad-1");
+  const hosts = fleet.hosts();
+  for (const host of hosts) {
+    host.env = { ...host.env, NODE_OPTIONS: `${host.env["NODE_OPTIONS"] ?? ""} --import=${PROBE.href}` };
+    await host.restart();
+  }
+  const put = async (ip: string): Promise<unknown> => {
+    const body = [{ id: ip, app: "web", worker: worker.name, state: "started", address: `${ip}:80` }];
+    return worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+  };
+  await put(GOOD);
+  const clients = hosts.map((host) => new BusyClients(host, "web"));
+  onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
+  const untilAllList = async (hasBad: boolean): Promise<void> => {
+    const isRight = (list: string): boolean => list.includes(GOOD) && list.includes(BAD) === hasBad;
+    const right = (): number[] => clients.map(({ lists }) => Object.values(lists).filter(isRight).length);
+    const wrong = (): unknown[] => clients.flatMap(({ lists }) => Object.entries(lists).filter(([, it]) => !isRight(it)));
+    const expected = { wrong: [], right: hosts.map(({ role }) => (role === "regional" ? 10 : 6)) };
+    await expect.poll(() => ({ wrong: wrong(), right: right() }), { timeout: 30_000 }).toEqual(expected);
+  };
+  await untilAllList(false);
+  for (const { failures } of clients) failures.length = 0; // The router did not know the app at first.
+
+  const samples = hosts.map((): Usage[] => []);
+  const pids = hosts.map(({ pid }) => pid);
+  for (let round = 0; round < SWITCHES; round++) {
+    const checkpoints = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.createCheckpoint)).id));
+    await put(BAD);
+    await untilAllList(true);
+    for (const [at, host] of hosts.entries()) {
+      await useOtherFeatures(host);
+      await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? "")); // ROLL
+    }
+    await untilAllList(false);
+    for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
+  }
+
+  process.stdout.write(`${JSON.stringify(clients.map(({ longestMs }) => longestMs))}\n`);
+  expect.soft(samples.map(leaksIn)).toEqual([[], []]);
+  expect.soft(clients.flatMap(({ failures }) => failures.slice(0, 30))).toEqual([]);
+  expect(hosts.map(({ pid }) => pid)).toEqual(pids);
+  expect(hosts.flatMap((host) => host.log().match(/.*(connection is not open|Warning:).*/g) ?? [])).toEqual([]);
+});

@@ -92,6 +92,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "unstarted-restore": "A restore has been committed, but no agent is running to apply it.",
     "salvaged-rows": "An agent has saved rows to a file, because a restore or a repair would have lost them.",
     "rolled-back-rows": "An agent has saved the rows that your rollback reverted.",
+    "unsaved-rows": "An agent has switched to restored data, but keeps failing to save the reverted rows from its old database.",
     "reverted-leases": "A rollback has reverted leased rows, and their holder has not written them again.",
   },
   "Credentials and access": {

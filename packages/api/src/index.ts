@@ -49,7 +49,7 @@ export { LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from ".
 export { assertFewStatements, namedParameters } from "./bodies/statement.ts";
 export { jsonBody } from "./bodies/json-body.ts";
 export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.ts";
-export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.ts";
+export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort, UnsavedRows } from "./routes/rewrite-routes.ts";
 export { toValues } from "./bodies/object-line.ts";
 export { linesOf } from "./bodies/ndjson-lines.ts";
 export { closeDistrustedConnections } from "./client-pools.ts";

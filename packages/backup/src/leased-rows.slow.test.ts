@@ -14,6 +14,7 @@ import type { StartOptions } from "./restoring/start-options.ts";
 import { watchRevertedLeases } from "./salvage/leases.ts";
 import { SalvageFiles } from "./salvage/salvage-files.ts";
 import { factsOfCheckpoint } from "./taking/facts.ts";
+import { saveRowsNow } from "./testing/saved-rows.ts";
 
 const tableSql = (name: string, more = ""): string => `-- @app app
 -- @owner worker
@@ -74,6 +75,11 @@ async function rollBack(
 }
 
 async function start(host: number, more: Partial<StartOptions> = {}): Promise<void> {
+  await switchOnly(host, more);
+  saveRowsNow(dirOf(host));
+}
+
+async function switchOnly(host: number, more: Partial<StartOptions> = {}): Promise<void> {
   await prepareDataDir({
     objects,
     cluster: "iad",
@@ -210,9 +216,11 @@ test.each(["repaired", "dismissed"])(
   "by default the rows are reverted, and reported until they are %s",
   async (end) => {
     await rollBack(false);
-    await start(1);
+    await switchOnly(1);
     expect(machines()).toEqual(REVERTED);
     const finding = (): string | undefined => at(1, (database) => watchRevertedLeases(dirOf(1), database)());
+    expect(finding()).toContain("leased to w1/blog, w1/left,");
+    saveRowsNow(dirOf(1));
     expect(finding()).toContain("leased to w1/blog, w1/left,");
     write(1, lease("left", { lapsed: 1n }), machine("w1/blog/changed", { address: "new" }));
     expect(finding()).toContain("leased to w1/blog, and");
@@ -247,6 +255,16 @@ describe("rows that the agent acknowledged after the commit", () => {
     expect(await lateIds()).toEqual(["plain"]);
     expect(files().fault).toContain("salvage.late.ndjson");
     expect(files().reminder).toContain("--rollback 2");
+  });
+
+  test("exclude a leased row that was kept, and that its holder has changed before the rows were saved", async () => {
+    await rollBack(true);
+    markLeftBehind(dirOf(1));
+    write(1, machine("plain"), machine("w1/blog/moves"), machine("w1/blog/ends"));
+    await switchOnly(1);
+    write(1, machine("w1/blog/moves", { address: "new" }), without(machine("w1/blog/ends")));
+    saveRowsNow(dirOf(1));
+    expect(await lateIds()).toEqual(["plain"]);
   });
 
   test("are a problem if it kept writing, counted from the first restore that it missed", async () => {

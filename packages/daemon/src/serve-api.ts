@@ -4,7 +4,7 @@
  * `api.local`, a second listener for clients on this host.
  */
 import { type AgentPort, agentRoutes, type DirectRoute, type ExtraHandlers, httpProtocol } from "@patina/api";
-import { rewriteAt, SalvageFiles, watchRevertedLeases } from "@patina/backup";
+import { rewriteAt, RowSaver, SalvageFiles, watchRevertedLeases } from "@patina/backup";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import type { Listener } from "./listeners/listeners.ts";
@@ -68,16 +68,25 @@ async function openListeners(parts: DaemonParts, protocol: Listener["protocol"])
 }
 
 /**
- * Before a backup replaces an agent's data, the agent saves ("salvages") its newer rows to files. This returns those
+ * When a backup has replaced an agent's data, the agent saves ("salvages") its newer rows to files. This returns those
  * files for the API, and registers health warnings (findings) about them. Rows that an operator rolled back on
  * purpose get only a `reminder`. Any others are a `fault`, because they may be writes that nobody meant to lose.
  */
-function watchSavedRows({ findings, dataDir, database }: DaemonParts): SalvageFiles {
-  const files = new SalvageFiles(dataDir.path, database.cluster.name, () => findings.checkAll());
+function watchSavedRows({ findings, dataDir, database, log, closing }: DaemonParts): SalvageFiles {
+  const onChanged = (): void => findings.checkAll();
+  const saver = new RowSaver({
+    nodeDir: dataDir.path,
+    databasePath: dataDir.databasePath,
+    say: (message, details) => log.warn(details, message),
+    onChanged,
+  });
+  closing.add(() => saver.close());
+  const files = new SalvageFiles(dataDir.path, database.cluster.name, onChanged, saver);
+  findings.watch("unsaved-rows", () => saver.fault);
   findings.watch("salvaged-rows", () => files.fault);
   findings.watch("rolled-back-rows", () => files.reminder);
   findings.watch("reverted-leases", watchRevertedLeases(dataDir.path, database));
   // Update the findings now, so that even the first response of `/readyz` mentions the saved rows.
-  if ((files.fault ?? files.reminder) !== undefined) findings.checkAll();
+  if ((files.fault ?? files.reminder ?? saver.fault) !== undefined) findings.checkAll();
   return files;
 }

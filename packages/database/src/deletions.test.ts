@@ -113,3 +113,21 @@ test("a rollback salvages a deletion whose tombstone is gone, but not a row that
     { values: { id: "forgotten" }, deleted: true, forgotten: true },
   ]);
 });
+
+test("purged deletions are found across the pages of a restored database that is in use", () => {
+  const [path, restored, file] = [scratch.newPath(), scratch.newPath(), scratch.newPath()];
+  const [database, live] = [openTestDatabase(path, 1, SCHEMA), openTestDatabase(restored, 2, SCHEMA)];
+  const ids = Array.from({ length: 4000 }, (_, n) => String(n).padStart(4, "0"));
+  live.apply(ids.map((id) => write(database, id, 1000)));
+  const kept = live.holdings();
+  const deleted = ["0000", "1999", "2000", "3999"];
+  const last = deleted.map((id) => write(database, id, 3000, true).hlc).at(-1) ?? 0n;
+  database.deletions.startPurge(headsOf(database.holdings()), last + 1n, last + 1n);
+  while (database.maintain(100));
+  database.close();
+  write(live, "new", 2000);
+  salvage(path, kept, file, { restored });
+  live.close();
+  const lines = readFileSync(file, "utf8").trim().split("\n");
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject(deleted.map((id) => ({ values: { id } })));
+});

@@ -1,6 +1,6 @@
 /**
- * Implements `patina salvage list|replay|dismiss`. When a cluster is rolled back to a backup, each agent first saves
- * the rows that it would lose to a _salvage file_. Agents of earlier releases also set rows aside in such files. An
+ * Implements `patina salvage list|replay|dismiss`. When a cluster is rolled back to a backup, each agent saves
+ * the rows that it has lost to a _salvage file_. Agents of earlier releases also set rows aside in such files. An
  * operator can count these rows, write selected ones back to the cluster (replay them), or dismiss the files so that
  * agents stop reporting them.
  */
@@ -205,7 +205,9 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
     const hint = `Its agents are ${clusterAgents.map(({ name }) => name).join(", ")}.`;
     throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
   }
-  const { files, silent: unreachableWarnings } = await listAgentSalvageFiles(agents);
+  const { files, silent: unreachableWarnings } = await listAgentSalvageFiles(agents, {
+    onWaiting: ({ name }) => note(`Waiting for ${name}, which is still saving the reverted rows.`),
+  });
   for (const warning of unreachableWarnings) note(warning);
   if (unreachableWarnings.length > 0) process.exitCode = EXIT.unreachable;
   noteUnmatchedRollbacks(files, rollback ?? []);

@@ -107,7 +107,14 @@ test("live queries and watches", async () => {
 test("what every agent answers", async () => {
   for (const at of [worker, router]) {
     const plain = [API.getDocument, API.getLiveness, API.getMetrics, API.listMembers, API.getFleet, API.listQuarantine];
-    for (const route of [...plain, API.retryQuarantine, API.scrub, API.listSalvage, API.listCallers])
+    for (const route of [
+      ...plain,
+      API.retryQuarantine,
+      API.scrub,
+      API.listSalvage,
+      API.listUnsavedRows,
+      API.listCallers,
+    ])
       await at.call(route);
     await soon(at, API.getReadiness);
     await at.call(API.discardQuarantined, { body: { origin: "0".repeat(48), version: 1 } });

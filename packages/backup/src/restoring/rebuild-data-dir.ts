@@ -20,7 +20,7 @@ import {
 } from "@patina/checkpoint";
 import { describeImage, generationIn } from "@patina/database";
 import { carryOver } from "./carry-over.ts";
-import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
+import { type OldData, noteRevertedRows } from "./reverted-rows.ts";
 import { salvageReadable } from "../salvage/salvage-readable.ts";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.ts";
 import type { Say, StartOptions } from "./start-options.ts";
@@ -65,7 +65,7 @@ export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<st
     prepare: async (newDatabase, deltas) => {
       await buildDatabase(options, newDatabase, deltas);
       await carryOver({ nodeDir, say, record: options.began, nowMs: await objects.now() }, newDatabase);
-      if (fence !== undefined) saveRevertedRows(options, fence, newDatabase);
+      if (fence !== undefined) noteRevertedRows(options, fence, options.began);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
   });

@@ -31,7 +31,7 @@ import {
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
 import { findMissedCommit } from "./late-rows.ts";
-import { type OldData, saveRevertedRows } from "./reverted-rows.ts";
+import { type OldData, noteRevertedRows } from "./reverted-rows.ts";
 import { OWN_FILES } from "./carry-over.ts";
 import { quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.ts";
 import type { StartOptions } from "./start-options.ts";
@@ -72,8 +72,8 @@ export async function replaceOldGeneration(
   };
   if ((await restoreGeneration(replacing, objects, current, restorePoint)) === "restored") return;
 
-  // Had `restoreGeneration` succeeded, it would have saved the reverted rows and moved the old data. Do both here.
-  if (restorePoint !== undefined) saveRevertedRows(replacing, restorePoint);
+  // Had `restoreGeneration` succeeded, it would have noted the reverted rows and moved the old data. Do both here.
+  if (restorePoint !== undefined) noteRevertedRows(replacing, restorePoint, operatorRestore, { startsEmpty: true });
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
 }

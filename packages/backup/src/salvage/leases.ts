@@ -22,7 +22,7 @@ import {
 } from "@patina/database";
 import { newNodeId, writeDurably } from "@patina/system";
 import { z } from "zod";
-import { findPendingFiles } from "./pending-files.ts";
+import { findPendingFiles, findUnsavedDirectories } from "./pending-files.ts";
 
 const UNFIT_ROWS_FILE = "salvage.leased.ndjson";
 const REVERTED_FILE = "reverted-leases.json";
@@ -112,7 +112,10 @@ export function watchRevertedLeases(nodeDir: string, database: ReplicatedDatabas
   };
   return () => {
     if (reverted.leases.length === 0) return undefined;
-    if (!findPendingFiles(nodeDir).some(({ rollback }) => rollback === generation)) return undefined;
+    const isUndecided =
+      findUnsavedDirectories(nodeDir).some((it) => it.generation === generation) ||
+      findPendingFiles(nodeDir).some((it) => (it.rollback ?? it.after_rollback) === generation);
+    if (!isUndecided) return undefined;
     reverted.leases = reverted.leases.filter(({ rows }) => rows.some(isUnrepaired));
     const names = reverted.leases
       .filter(({ worker, source }) => database.registrars.of(worker).some((it) => it.source === source && !it.isLapsed))

@@ -5,12 +5,14 @@
  *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
  *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
  *   NODE_DIR.replaced-by-…-N/salvage.late.ndjson        those of them that this agent acknowledged after the commit
+ *   NODE_DIR.replaced-by-…-N/unsaved-rows.json          the marker that those two files are still to be written
+ *   NODE_DIR.replaced-by-…-N/saved-rows.json            the same marker, once they are complete
  *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
  *   NODE_DIR/salvage.leased.ndjson                      leased rows that did not fit the restored database
  *   NODE_DIR/salvage.equal-keys-ID.ndjson               rows that the repair of a table with equal keys removed
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { SalvageFile } from "@patina/api";
 
@@ -21,6 +23,14 @@ export interface PendingFile extends Omit<SalvageFile, "id"> {
 
 export const REVERTED_ROWS_FILE = "salvage.ndjson";
 export const LATE_ROWS_FILE = "salvage.late.ndjson";
+export const UNSAVED_MARKER = "unsaved-rows.json";
+export const SAVED_MARKER = "saved-rows.json";
+
+/** A data directory that was moved aside when `generation` began. */
+export interface OldDirectory {
+  readonly path: string;
+  readonly generation: number;
+}
 
 const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
 const REPLACED = ".replaced-by-generation-";
@@ -30,15 +40,22 @@ const REPLACED = ".replaced-by-generation-";
  * read the salvaged rows.
  */
 export function findPendingFiles(nodeDir: string): PendingFile[] {
+  const old = findOldDirectories(nodeDir).flatMap(({ path, generation }) => pendingIn(path, generation || null));
+  return [...pendingIn(nodeDir, null), ...old];
+}
+
+/** The generation is 0 if an operator has renamed the directory so that it has no number. */
+export function findOldDirectories(nodeDir: string): OldDirectory[] {
   const parentDir = dirname(nodeDir);
   const prefix = basename(nodeDir) + REPLACED;
-  const siblings = unlessUnreadable(() => readdirSync(parentDir)) ?? [];
-  const files = pendingIn(nodeDir, null);
-  for (const name of siblings.filter((sibling) => sibling.startsWith(prefix))) {
-    const generation = Number.parseInt(name.slice(prefix.length), 10) || null;
-    files.push(...pendingIn(join(parentDir, name), generation));
-  }
-  return files;
+  return (unlessUnreadable(() => readdirSync(parentDir)) ?? [])
+    .filter((name) => name.startsWith(prefix))
+    .map((name) => ({ path: join(parentDir, name), generation: Number.parseInt(name.slice(prefix.length), 10) || 0 }));
+}
+
+/** Lists the old directories whose reverted rows are still to be saved. They must not be deleted. */
+export function findUnsavedDirectories(nodeDir: string): OldDirectory[] {
+  return findOldDirectories(nodeDir).filter(({ path }) => existsSync(join(path, UNSAVED_MARKER)));
 }
 
 /**
@@ -46,7 +63,11 @@ export function findPendingFiles(nodeDir: string): PendingFile[] {
  * null for the current data directory.
  */
 function pendingIn(dir: string, generation: number | null): PendingFile[] {
-  const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
+  const present = unlessUnreadable(() => readdirSync(dir)) ?? [];
+  // A marker in the current directory is left from a switch that was undone, which has reverted nothing.
+  const isVoid = present.includes(UNSAVED_MARKER) || (generation === null && present.includes(SAVED_MARKER));
+  const ignored = isVoid ? [REVERTED_ROWS_FILE, LATE_ROWS_FILE] : [];
+  const names = present.filter((name) => SALVAGE_FILE.test(name) && !ignored.includes(name));
   return names.flatMap((name) => {
     const path = join(dir, name);
     const stats = unlessUnreadable(() => statSync(path));

@@ -10,22 +10,25 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { resolve } from "node:path";
 import { Readable } from "node:stream";
-import type { SalvageFile, SalvagePort } from "@patina/api";
+import type { SalvageFile, SalvagePort, UnsavedRows } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
 import { type PendingFile, findPendingFiles } from "./pending-files.ts";
+import type { RowSaver } from "./row-saver.ts";
 
 export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
   readonly #cluster: string;
   readonly #onDismissed: () => void;
+  readonly #saver: RowSaver | undefined;
   /** Caches ids by path, because computing an id reads the whole file. `version` is the file's size and mtime. */
   readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
 
-  constructor(nodeDir: string, cluster: string, onDismissed: () => void) {
+  constructor(nodeDir: string, cluster: string, onDismissed: () => void, saver?: RowSaver) {
     this.#nodeDir = resolve(nodeDir);
     this.#cluster = cluster;
     this.#onDismissed = onDismissed;
+    this.#saver = saver;
   }
 
   /**
@@ -45,12 +48,22 @@ export class SalvageFiles implements SalvagePort {
   get reminder(): string | undefined {
     const rollbacks = findPendingFiles(this.#nodeDir).flatMap(({ rollback }) => rollback ?? []);
     const generations = [...new Set(rollbacks)].sort((a, b) => a - b);
-    if (generations.length === 0) return undefined;
-    const flags = generations.map((generation) => ` --rollback ${generation}`).join("");
-    return `rows were reverted when generation ${generations.join(" and ")} began: ${this.#remedy(flags)}`;
+    const saving = this.unsaved().flatMap(({ rollback, failure }) => (failure === undefined ? rollback : []));
+    const texts = [
+      ...(generations.length === 0 ? [] : [`rows were reverted when generation ${generations.join(" and ")} began`]),
+      ...saving.map((generation) => `any rows that were reverted when generation ${generation} began are being saved`),
+    ];
+    if (texts.length === 0) return undefined;
+    const flags = [...new Set([...generations, ...saving])].map((generation) => ` --rollback ${generation}`).join("");
+    return `${texts.join(", and ")}: ${this.#remedy(flags)}`;
+  }
+
+  unsaved(): UnsavedRows[] {
+    return this.#saver?.unsaved() ?? [];
   }
 
   async list(): Promise<SalvageFile[]> {
+    await this.#saver?.untilSettled();
     return (await this.#pendingFilesWithIds()).map((file) => {
       const { version: _, ...listed } = file;
       return listed;

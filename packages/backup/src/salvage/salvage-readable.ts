@@ -7,6 +7,8 @@ import { basename } from "node:path";
 import { type Holdings, messageOf } from "@patina/base";
 import { salvage, type SalvageOptions } from "@patina/database";
 
+const TEMPORARY_ERROR = /^SQLITE_(BUSY|LOCKED|PROTOCOL|SCHEMA|NOMEM|FULL|CANTOPEN)/;
+
 interface Options extends Pick<SalvageOptions, "only"> {
   /** The path of the new database, if there is one. Rows that it already has are not saved. */
   readonly restored: string | undefined;
@@ -23,6 +25,8 @@ export function salvageReadable(path: string, kept: Holdings, toPath: string, { 
   let errors = 0;
   let reason: string | undefined;
   const onUnreadable = (error: unknown): void => {
+    // Another attempt would read these rows, so they must not be given up.
+    if (isTemporary(error)) throw error;
     errors++;
     reason ??= messageOf(error);
   };
@@ -30,4 +34,8 @@ export function salvageReadable(path: string, kept: Holdings, toPath: string, { 
   if (reason !== undefined)
     say("some rows are unreadable and were not saved", { file: basename(toPath), errors, reason });
   return rows;
+}
+
+function isTemporary(error: unknown): boolean {
+  return error instanceof Error && "code" in error && TEMPORARY_ERROR.test(String(error.code));
 }

@@ -295,10 +295,24 @@ export const recoveryRoutes = declare({
     }),
   },
 
-  // Before a restore replaces an agent's data, the agent saves the rows that would be lost in a "salvage" file.
+  // When a restore has replaced an agent's data, the agent saves the rows that would be lost in a "salvage" file.
+  listUnsavedRows: {
+    at: "GET /v1/unsaved-rows",
+    summary: "Lists the restores whose reverted rows this agent has yet to save.",
+    right: "read",
+    answer: named("UnsavedRows", () => {
+      const unsaved = z.object({
+        rollback: z.int().describe("The generation that the restore started."),
+        path: z.string().describe("The old data directory, which must stay until its rows are saved."),
+        failure: z.string().optional().describe("Set if the work keeps failing. The agent still retries it."),
+      });
+      return z.object({ unsaved: z.array(unsaved) });
+    }),
+  },
   listSalvage: {
     at: "GET /v1/salvage",
-    summary: "Lists the files of saved rows that are waiting for an operator's decision.",
+    summary:
+      "Lists the files of saved rows that are waiting for an operator's decision, once the agent has written them.",
     right: "read",
     answer: named("SalvageFiles", () => {
       const file = z.object({

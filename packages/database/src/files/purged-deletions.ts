@@ -1,6 +1,6 @@
 /**
  * A restore replaces the current database with a checkpoint (a backup), and so brings back the rows that were deleted
- * since. Those deletions are saved first, so that an operator can repeat them. Most are known from their tombstones,
+ * since. Those deletions are saved, so that an operator can repeat them. Most are known from their tombstones,
  * but old tombstones are purged. This file finds the deletions that have left no such record.
  *
  * It compares the two databases. If the restored database has a row, and the current database once applied the version
@@ -18,8 +18,11 @@ import { RESERVED_PREFIX } from "../sql/reserved.ts";
 import type { Table } from "../tables/layout.ts";
 import { extractorOf } from "./read-only-extractor.ts";
 import { type OnUnreadable, readUntilError, type SalvagedRow } from "./salvaged-row.ts";
-import { keyEquals } from "../rows/key-sql.ts";
+import { keyEquals, keyOrder, keyRange } from "../rows/key-sql.ts";
 import { sideSpelling } from "../rows/side-spellings.ts";
+
+/** An agent may be using the restored database, whose log cannot be reset while a query reads it. */
+const ROWS_PER_QUERY = 2000;
 
 /** `db` is the current database. `restored` is the path of the database that replaces it. */
 export function* purgedDeletions(db: Database, restored: string, onUnreadable: OnUnreadable): Generator<SalvagedRow> {
@@ -65,13 +68,26 @@ function isComparable(db: Database, { name, rowsTable, key, isHidden }: Table): 
  * Returns the writer (origin), version, number of owner changes (epoch) and key of each row that only the restored
  * database has. Rows written after `horizon` are left out, because no deletion that late has been purged.
  */
-function rowsOnlyInRestored(db: Database, table: Table, horizon: bigint): Iterable<SqlValue[]> {
+function* rowsOnlyInRestored(db: Database, table: Table, horizon: bigint): Generator<SqlValue[]> {
   const rows = quoteName(table.rowsTable);
   const oldColumn = (name: string): string => `old.${quoteName(name)}`;
   const isSameKey = keyEquals(table.key, { alias: "now", valueFor: oldColumn });
-  // In this query, `old` is the row as of the checkpoint, and `now` is the row in the database that is being replaced.
-  const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${table.key.map(oldColumn).join()} FROM restored.${rows} AS old
-        JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
-        WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE ${isSameKey})`;
-  return db.prepare(sql).raw().safeIntegers(true).iterate(horizon) as Iterable<SqlValue[]>;
+  const order = keyOrder(table.key, "old");
+  // In this query, `old` is the row as of the checkpoint, and `now` is the row in the database that was replaced.
+  const pageSql = (range: string): string =>
+    `SELECT old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE ${isSameKey}),
+        (SELECT origin FROM restored._patina_origins WHERE idx = old._patina_origin),
+        old._patina_version, old._patina_epoch, ${table.key.map(oldColumn).join()}
+        FROM restored.${rows} AS old WHERE ${range} ORDER BY ${order} LIMIT ${ROWS_PER_QUERY}`;
+  let lastKey: SqlValue[] = [];
+  for (let count = ROWS_PER_QUERY; count === ROWS_PER_QUERY;) {
+    const range = lastKey.length === 0 ? "1" : keyRange(table.key, ">", { alias: "old" });
+    const page = db.prepare(pageSql(range)).raw().safeIntegers(true);
+    count = 0;
+    for (const [isMissing, ...row] of page.iterate(horizon, ...lastKey) as Iterable<SqlValue[]>) {
+      count++;
+      lastKey = row.slice(-table.key.length);
+      if (isMissing === 1n) yield row;
+    }
+  }
 }

@@ -1,7 +1,7 @@
 /**
  * Saves the rows that a restore would lose, because they were written after the restored checkpoint. Each row or
  * deletion becomes one line of JSON, which an operator can read, or write back with `patina salvage replay`. The old
- * database is about to be replaced, so everything that can be read from it is saved.
+ * database may be damaged, so everything that can be read from it is saved.
  *
  * Each origin (writer) numbers its transactions (versions). If the checkpoint has an origin's versions 1-40 and the old
  * database 1-55, the rows of 41-55 are "beyond" the checkpoint. Their writes and deletions are saved first. A deletion
@@ -10,9 +10,18 @@
  * In all functions, `path` is the old database, and `since` lists the versions that the checkpoint has.
  */
 import { closeSync, fsyncSync, openSync, rmSync, writeSync } from "node:fs";
-import { heldVersions, type Holdings, MalformedError, NO_HOLDING } from "@patina/base";
+import {
+  heldVersions,
+  type Hlc,
+  type Holdings,
+  MalformedError,
+  NO_HOLDING,
+  originNode,
+  type SqlValue,
+} from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { moveDurably } from "@patina/system";
+import { GenerationFence } from "../log/generation-fence.ts";
 import { Origins } from "../log/origins.ts";
 import { decodeKey } from "../rows/row-codec.ts";
 import { findTombstone } from "../rows/tombstones.ts";
@@ -27,10 +36,18 @@ import { keyEquals } from "../rows/key-sql.ts";
 
 export type { SalvagedRow };
 
+/** What the new database says about a row of the old one. Both answers are false if there is no new database. */
+interface RestoredRow {
+  /** Whether it has the same values under any timestamp, or lacks a deleted row. */
+  hasSameValues(): boolean;
+  /** Whether this node has written or deleted the row since the restore. */
+  wasRewrittenBy(node: string): boolean;
+}
+
 export interface SalvageOptions {
   /**
    * The path of the database that replaces the old one. Comparing the two is the only way to find deletions whose
-   * tombstones were purged.
+   * tombstones were purged. An agent may be using it, so it is read only in short transactions.
    *
    * A row that both databases have with the same timestamp is not lost, and is not saved. For example, a rebuild of the
    * global index copies users' rows into the new database, under other transaction numbers.
@@ -38,11 +55,8 @@ export interface SalvageOptions {
   readonly restored?: string | undefined;
   /** Tables that are left out, because their rows will be written again. */
   readonly except?: readonly string[];
-  /**
-   * Selects the rows to save. `isRestored` says whether the new database has the same values under any timestamp, or
-   * lacks a deleted row.
-   */
-  readonly only?: ((row: SalvagedRow, isRestored: () => boolean) => boolean) | undefined;
+  /** Selects the rows to save. */
+  readonly only?: ((row: SalvagedRow, inRestored: RestoredRow) => boolean) | undefined;
   /**
    * Called for each row, transaction or table that is skipped because it cannot be read. By default, malformed data is
    * skipped, and any other error is thrown.
@@ -58,9 +72,15 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
   const part = `${toPath}.part`;
   rmSync(part, { force: true });
   const file = openSync(part, "wx", 0o600);
-  const rows = writeLostRowsAndClose(path, since, file, options);
-  moveDurably(part, toPath);
-  return rows;
+  try {
+    const rows = writeLostRowsAndClose(path, since, file, options);
+    moveDurably(part, toPath);
+    return rows;
+  } catch (thrown) {
+    // The part may have filled the disk.
+    rmSync(part, { force: true });
+    throw thrown;
+  }
 }
 
 /** Returns a count for each table. It blocks, so run it in a worker thread. */
@@ -79,9 +99,14 @@ function writeLostRowsAndClose(path: string, since: Holdings, file: number, opti
   try {
     restoredDb = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
     let rows = 0;
-    const isRestored = restoredDb === undefined ? () => false : sameValuesTest(restoredDb);
+    const hasSameValues = restoredDb && sameValuesTest(restoredDb);
+    const wasRewrittenBy = restoredDb && rewrittenTest(restoredDb);
+    const inRestored = (row: SalvagedRow): RestoredRow => ({
+      hasSameValues: () => hasSameValues?.(row) === true,
+      wasRewrittenBy: (node) => wasRewrittenBy?.(row, node) === true,
+    });
     const writeLines = (candidates: readonly SalvagedRow[]): void => {
-      const lines = candidates.filter((row) => !except.includes(row.table) && only(row, () => isRestored(row)));
+      const lines = candidates.filter((row) => !except.includes(row.table) && only(row, inRestored(row)));
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
@@ -111,12 +136,39 @@ function missingRowTest(db: Database): IsLost {
   return (table, { key, hlc, state }) => {
     const isDeletion = state === undefined;
     const keyValues = decodeKey(key, defaultDatabaseLimits.rowBytesMax);
-    if (isDeletion) return findTombstone(db, table, keyValues)?.hlc !== hlc;
-    if (!lookups.has(table)) lookups.set(table, prepare(table));
-    const findByKeyAndTimestamp = lookups.get(table);
-    if (findByKeyAndTimestamp === undefined) return true;
-    return findByKeyAndTimestamp.get(...keyValues, hlc) === undefined;
+    try {
+      if (isDeletion) return findTombstone(db, table, keyValues)?.hlc !== hlc;
+      if (!lookups.has(table)) lookups.set(table, prepare(table));
+      return lookups.get(table)?.get(...keyValues, hlc) === undefined;
+    } catch {
+      // The row itself is readable, so it is saved even if `db` cannot be read, or has just dropped the table.
+      return true;
+    }
   };
+}
+
+/** Returns a test for whether the latest write or deletion of a row in `db` is by a given node, and of this generation. */
+function rewrittenTest(db: Database): (row: SalvagedRow, node: string) => boolean {
+  let known: { readonly tables: ReadonlyMap<string, Table>; readonly fence: GenerationFence } | undefined;
+  return ({ table: name, values }, node) => {
+    if (known === undefined) {
+      const origins = new Origins(db);
+      known = { tables: extractorOf(db, origins).tables, fence: new GenerationFence(db, origins) };
+    }
+    const table = known.tables.get(name);
+    if (table === undefined) return false;
+    const key = table.key.map((column) => toSqlValue(values[column] ?? null));
+    const sql = `SELECT _patina_origin AS origin, _patina_hlc AS hlc FROM ${quoteName(table.rowsTable)} WHERE ${keyEquals(table.key)}`;
+    const row = db.prepare<SqlValue[], { origin: bigint; hlc: Hlc }>(sql).safeIntegers(true);
+    const write = row.get(...key) ?? findTombstone(db, table, key);
+    if (write === undefined || write.hlc <= known.fence.floor) return false;
+    const origin = db.prepare("SELECT origin FROM _patina_origins WHERE idx = ?").pluck().get(write.origin);
+    return originNode(String(origin)) === node;
+  };
+}
+
+function toSqlValue(value: SalvagedRow["values"][string]): SqlValue {
+  return Array.isArray(value) ? Buffer.from(value) : (value as SqlValue);
 }
 
 /** Returns a test for whether writing a saved row or deletion back would leave the values in `db` as they are. */
@@ -133,7 +185,7 @@ function sameValuesTest(db: Database): (row: SalvagedRow) => boolean {
     const names = Object.keys(values);
     const shape = JSON.stringify([table, names]);
     if (!lookups.has(shape)) lookups.set(shape, prepare(table, names));
-    const parameters = Object.values(values).map((value) => (Array.isArray(value) ? Buffer.from(value) : value));
+    const parameters = Object.values(values).map(toSqlValue);
     const isPresent = lookups.get(shape)?.get(...parameters) !== undefined;
     return isPresent !== deleted;
   };

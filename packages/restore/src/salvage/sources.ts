@@ -4,13 +4,14 @@
  * that has it.
  */
 import { createReadStream } from "node:fs";
-import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api";
+import { setTimeout as delay } from "node:timers/promises";
+import { deadlineSignal, errorOf, linesOf, type SalvageFile, type UnsavedRows } from "@patina/api";
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { SalvagedRow } from "@patina/database";
-import { openText } from "@patina/system";
+import { monotonicMs, openText } from "@patina/system";
 import { z } from "zod";
 
 export interface HeldFile extends SalvageFile {
@@ -20,11 +21,22 @@ export interface HeldFile extends SalvageFile {
 /** A path on this host, or an agent's file. */
 export type Source = string | HeldFile;
 
+interface Waiting {
+  /** Called once for each agent that keeps the caller waiting. */
+  readonly onWaiting?: (agent: FleetAgent) => void;
+  readonly withinMs?: number;
+}
+
 /** The longest accepted line. JSON can need six bytes for each byte of a row. */
 const LINE_BYTES_MAX = 8 << 20;
 /** Listing can be slow, because the agent has to read each new file once to compute its id. */
 const LIST_WITHIN_MS = 30_000;
 const READ_WITHIN_MS = 3_600_000;
+/** How long the commands wait for the agents to save the rows of a recent restore. */
+const SAVED_WITHIN_MS = 300_000;
+const POLL_EVERY_MS = 250;
+/** A shorter wait is not worth a message. */
+const QUIET_POLLS = 8;
 const HINT = "Give salvage files as agents wrote them, or give --region and no file.";
 
 const salvagedRow = z.object({
@@ -37,14 +49,29 @@ const salvagedRow = z.object({
   at: z.string().refine((text) => Date.parse(text) >= 0),
 });
 
-/** In the result, `silent` has a message for each unreachable agent. Throws if an agent rejects the credential. */
+/**
+ * Lists the agents' files, once they have written them. In the result, `silent` has a message for each agent whose
+ * files may be incomplete. Throws if an agent rejects the credential.
+ */
 export async function listAgentSalvageFiles(
   agents: readonly FleetAgent[],
+  { onWaiting, withinMs = SAVED_WITHIN_MS }: Waiting = {},
 ): Promise<{ files: HeldFile[]; silent: string[] }> {
   const silent: string[] = [];
+  const deadlineMs = monotonicMs() + withinMs;
   const lists = await mapLimited(agents, async (agent) => {
     try {
       const client = new PatinaClient(agent.api, { timeoutMs: LIST_WITHIN_MS });
+      const unsaved = await untilSaved(client, deadlineMs, () => onWaiting?.(agent));
+      for (const { rollback, failure } of unsaved) {
+        const rows = `the rows of rollback ${rollback}`;
+        silent.push(
+          failure === undefined
+            ? `${agent.name} is still saving ${rows} after ${withinMs / 1000} s, so its files are left out. Run the command again later`
+            : `${agent.name} cannot save ${rows}: ${failure}. \`patina status\` has the remedy`,
+        );
+      }
+      if (unsaved.some(isInProgress)) return [];
       const { files } = await client.call(API.listSalvage);
       return files.map((file) => ({ ...file, agent }));
     } catch (thrown) {
@@ -54,6 +81,20 @@ export async function listAgentSalvageFiles(
     }
   });
   return { files: lists.flat(), silent };
+}
+
+function isInProgress({ failure }: UnsavedRows): boolean {
+  return failure === undefined;
+}
+
+/** Returns what is still unsaved at the end of the wait. An agent of 0.7.0 saves its rows before it starts. */
+async function untilSaved(client: PatinaClient, deadlineMs: number, onWaiting: () => void): Promise<UnsavedRows[]> {
+  for (let polls = 0; ; polls++) {
+    const { unsaved = [] } = (await client.callIfRouteExists(API.listUnsavedRows)) ?? {};
+    if (!unsaved.some(isInProgress) || monotonicMs() >= deadlineMs) return [...unsaved];
+    if (polls === QUIET_POLLS) onWaiting();
+    await delay(POLL_EVERY_MS);
+  }
 }
 
 export async function dismissFile({ agent, id }: HeldFile): Promise<void> {

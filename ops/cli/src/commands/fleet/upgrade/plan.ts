@@ -3,7 +3,7 @@
  * left to do follows from the package that each host has, and from the programs that its units are running. The same
  * rules therefore plan an upgrade, continue an interrupted one, and say when a restarted unit is ready.
  */
-import { isAtLeast } from "@patina/health";
+import { type AgentFacts, type FindingName, isAtLeast } from "@patina/health";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { PackageIdentity } from "../debian-package.ts";
 
@@ -44,6 +44,7 @@ export interface Member {
         readonly reasons?: readonly string[] | undefined;
         readonly unconfirmed?: true | undefined;
         readonly version?: string | undefined;
+        readonly findings?: AgentFacts["reported"] | undefined;
       }
     | undefined;
 }
@@ -98,6 +99,15 @@ export function isReady({ readiness }: Member): boolean {
   return readiness?.ready === true;
 }
 
+export function reports({ readiness }: Member, finding: FindingName): boolean {
+  return readiness?.findings?.some(({ name }) => name === finding) === true;
+}
+
+/** Such an agent serves the generation before the restore, so it cannot gossip with one that has switched. */
+export function isBlocked(member: Member): boolean {
+  return reports(member, "blocked-restore");
+}
+
 export function peersOf({ name }: Member, { members }: ClusterState): Member[] {
   return members.filter((it) => it.name !== name);
 }
@@ -124,7 +134,7 @@ function whyAgentUnready(agent: Agent, cluster: ClusterState): string | undefine
   if (readiness === undefined) return "its API does not respond to this workstation";
   if (!readiness.ready) return readiness.reasons?.join("; ") ?? "it reports that it is not ready";
   // An agent that cannot gossip with its peers eventually takes itself for the only one, and reports that it is ready.
-  const isAlone = readiness.unconfirmed === true && peersOf(agent, cluster).some(isReady);
+  const isAlone = readiness.unconfirmed === true && peersOf(agent, cluster).some((it) => isReady(it) && !isBlocked(it));
   return isAlone ? "it has not reached any other agent of its cluster" : undefined;
 }
 

@@ -2,11 +2,12 @@
 import { AppError, must } from "@patina/base";
 import { expect, test } from "vitest";
 import { agentOf, clustersOf, CRASHING, DISABLED, NEW, OLD, packageOf } from "../../../testing/upgrade-states.ts";
-import { type Agent, type Member, turnsFor } from "./plan.ts";
+import { type Agent, type ClusterState, type Member, turnsFor } from "./plan.ts";
 import {
   areNeighbours,
   combined,
   failedCheckpoint,
+  hasFailedRestore,
   lastHealthyAgent,
   rejectedSettings,
   skippedRelease,
@@ -84,6 +85,29 @@ test("a restore in any cluster is an obstacle", () => {
   expect(unfinishedRestore(clusters)).toBeUndefined();
   const restoring = clusters.map((it) => ({ ...it, isRestoring: it.cluster === "fra" }));
   expect(unfinishedRestore(restoring)?.message).toBe("a restore of fra is unfinished");
+});
+
+test("only a restore that has failed on agents without turns may be repaired by a package", () => {
+  const clusterOf = (...agents: [version: string, finding: string][]): ClusterState => ({
+    cluster: "iad",
+    isRestoring: true,
+    members: agents.map(([version, name]) => ({
+      name,
+      readiness: { ready: true, version, findings: [{ name, severity: "problem", text: "" }] },
+    })),
+  });
+  const failed = clusterOf(["0.8.0", "blocked-restore"]);
+  expect([failed, clusterOf(["0.8.1", "unsaved-rows"])].map(hasFailedRestore)).toEqual([true, true]);
+  expect(unfinishedRestore([failed])?.hint).toContain("--despite-failed-restore");
+  expect(unfinishedRestore([failed], ["iad"])).toBeUndefined();
+
+  const others = [
+    clusterOf(["0.8.0", "rolled-back-rows"]),
+    clusterOf(["0.7.0", "blocked-restore"]),
+    clusterOf(["0.8.0", "blocked-restore"], ["0.7.0", "left-behind"]),
+  ];
+  expect(others.filter(hasFailedRestore)).toEqual([]);
+  expect(unfinishedRestore(others)?.hint).not.toContain("--despite-failed-restore");
 });
 
 function obstacle(agents: readonly Agent[], ...skipped: Member[]): string | undefined {

@@ -2,7 +2,17 @@
 import { AppError } from "@patina/base";
 import { isAtLeast, isSupported, OLDEST_SUPPORTED, runsOldRelease, shortList } from "@patina/health";
 import type { PackageIdentity } from "../debian-package.ts";
-import { type Agent, type ClusterState, isReady, mayBeServing, peersOf, type Turn, versionsOf } from "./plan.ts";
+import {
+  type Agent,
+  type ClusterState,
+  isBlocked,
+  isReady,
+  mayBeServing,
+  peersOf,
+  reports,
+  type Turn,
+  versionsOf,
+} from "./plan.ts";
 
 /** Something in a host's configuration that the package's own programs reject. */
 export interface Rejection {
@@ -68,12 +78,30 @@ export function skippedRelease(
   );
 }
 
-export function unfinishedRestore(clusters: readonly ClusterState[]): AppError | undefined {
-  const restoring = clusters.filter(({ isRestoring }) => isRestoring).map(({ cluster }) => cluster);
+/** Earlier agents restart in turns for a restore, which the restarts of an upgrade would disturb. */
+const FIRST_WITHOUT_TURNS = "0.8.0";
+
+/** Whether the restore is stuck on a fault that another package may repair. */
+export function hasFailedRestore({ members }: ClusterState): boolean {
+  const takesTurns = members.some(
+    ({ readiness }) => !isAtLeast(readiness?.version ?? FIRST_WITHOUT_TURNS, FIRST_WITHOUT_TURNS),
+  );
+  return !takesTurns && members.some((it) => isBlocked(it) || reports(it, "unsaved-rows"));
+}
+
+/** `repairing` names the clusters whose failed restore the operator wants the package to repair. */
+export function unfinishedRestore(
+  clusters: readonly ClusterState[],
+  repairing: readonly string[] = [],
+): AppError | undefined {
+  const restoring = clusters.filter(({ cluster, isRestoring }) => isRestoring && !repairing.includes(cluster));
   if (restoring.length === 0) return undefined;
+  const repair = restoring.some(hasFailedRestore)
+    ? " If this package repairs the fault that it reports, add --despite-failed-restore."
+    : "";
   return refusal(
-    `a restore of ${shortList(restoring)} is unfinished`,
-    "Wait until `patina status` no longer reports the restore, or follow its advice.",
+    `a restore of ${shortList(restoring.map(({ cluster }) => cluster))} is unfinished`,
+    `Wait until \`patina status\` no longer reports the restore, or follow its advice.${repair}`,
   );
 }
 

@@ -15,6 +15,7 @@ import { logStep, PACKAGE_STEP_MS, restartStep, serviceOf } from "./host-scripts
 import {
   type Agent,
   type Direction,
+  isBlocked,
   isSwitchedOff,
   type Leases,
   type Role,
@@ -39,10 +40,11 @@ export type CheckpointOutcome = { readonly cluster: string } & ({ readonly id: s
 
 /** Returns why no checkpoint of the cluster is attempted, if so. `waived` lists the clusters that need none. */
 export function whyNoCheckpoint(
-  { cluster, fittest, lacksStore }: Cluster,
+  { cluster, members, fittest, lacksStore }: Cluster,
   waived: readonly string[] = [],
 ): string | undefined {
   if (waived.includes(cluster)) return "--without-checkpoint names it";
+  if (members.some(isBlocked)) return "its agents cannot finish a restore";
   if (fittest === undefined) return "none of its agents is ready";
   return lacksStore ? "it has no checkpoint store" : undefined;
 }
@@ -72,19 +74,29 @@ export interface ReadyUnit {
   readonly restarts: number;
 }
 
+interface TurnOptions {
+  readonly waitMs: number;
+  /** The clusters whose restore is no obstacle. */
+  readonly repairing: readonly string[];
+}
+
 /**
  * Decides again from the present state, because much may have changed since the plan. Throws at the first failure, and
  * otherwise returns the units that have become ready.
  */
-export async function takeTurn(site: Site, listed: FleetHost, waitMs: number): Promise<ReadyUnit[]> {
+export async function takeTurn(
+  site: Site,
+  listed: FleetHost,
+  { waitMs, repairing }: TurnOptions,
+): Promise<ReadyUnit[]> {
   const agent = await observe(site, listed);
   const cluster = await observeCluster(site.fleet, listed.cluster);
   const work = workFor(agent, cluster, site.target);
-  assertMayRestart({ agent, work }, cluster);
+  assertMayRestart({ agent, work }, cluster, repairing);
   if (work.installs) {
     await run(site, listed, { ...installStep(site.target.bytes, { replacesAny: true }), withinMs: PACKAGE_STEP_MS });
     // The installation can take minutes, in which the other agents may have failed.
-    assertMayRestart({ agent, work }, await observeCluster(site.fleet, listed.cluster));
+    assertMayRestart({ agent, work }, await observeCluster(site.fleet, listed.cluster), repairing);
   }
   const ready: ReadyUnit[] = [];
   for (const role of ROLES) {
@@ -119,8 +131,8 @@ export async function findRelapse(
   return undefined;
 }
 
-function assertMayRestart(turn: Turn, cluster: Cluster): void {
-  const refusal = unfinishedRestore([cluster]) ?? lastHealthyAgent([turn], cluster);
+function assertMayRestart(turn: Turn, cluster: Cluster, repairing: readonly string[]): void {
+  const refusal = unfinishedRestore([cluster], repairing) ?? lastHealthyAgent([turn], cluster);
   if (refusal !== undefined) throw refusal;
 }
 

@@ -16,7 +16,7 @@ import { gatherClusterStatus } from "../../status/cluster.ts";
 import type { DebianPackage } from "../debian-package.ts";
 import { readOverSsh } from "../ssh.ts";
 import { hostStateIn, inspectStep, rejectionsIn, trialStep } from "./host-scripts.ts";
-import { type Agent, type ClusterState, isReady, type Member, type Turn } from "./plan.ts";
+import { type Agent, type ClusterState, isBlocked, isReady, type Member, reports, type Turn } from "./plan.ts";
 import type { Rejection } from "./refusals.ts";
 
 const TIMEOUT_MS = 3000;
@@ -82,16 +82,27 @@ export async function observeCluster(fleet: Fleet, cluster: string): Promise<Clu
     ...probed.filter((it) => !removed.includes(it)).map(({ fleetAgent, readiness }) => ({ ...fleetAgent, readiness })),
     ...unheard.map((name) => ({ name, api: undefined, readiness: undefined })),
   ];
-  const isBlocked = probed.some(({ readiness }) => readiness?.findings?.some(({ name }) => name === "blocked-restore"));
+  const isRestoring =
+    members.some((it) => isBlocked(it) || reports(it, "unsaved-rows")) ||
+    facts.isSwitching === true ||
+    (facts.pendingRestore ?? facts.unstartedRestore) !== undefined ||
+    (await mapLimited(members, isSavingRows)).includes(true);
   return {
     cluster,
     members,
-    isRestoring:
-      isBlocked || facts.isSwitching === true || (facts.pendingRestore ?? facts.unstartedRestore) !== undefined,
+    isRestoring,
     removed: removed.map(({ agent }) => agent),
     fittest: up.find(({ api }) => members.some((it) => it.api === api && isReady(it)))?.api,
     lacksStore: found.respondingApi !== undefined && found.store === undefined,
   };
+}
+
+/** An agent that is saving a restore's reverted rows has the same finding as one that has saved them. */
+async function isSavingRows(member: Cluster["members"][number]): Promise<boolean> {
+  if (member.api === undefined || !reports(member, "rolled-back-rows")) return false;
+  const client = new PatinaClient(member.api, { timeoutMs: TIMEOUT_MS });
+  const { unsaved = [] } = (await client.callIfRouteExists(API.listUnsavedRows)) ?? {};
+  return unsaved.length > 0;
 }
 
 /** The host is asked first, so that the readiness cannot be that of a process which has been replaced since. */

@@ -38,6 +38,7 @@ import {
 } from "./plan.ts";
 import {
   combined,
+  hasFailedRestore,
   lastHealthyAgent,
   rejectedSettings,
   skippedRelease,
@@ -64,6 +65,7 @@ interface UpgradeFlags extends DestructiveFlags {
   readonly sshUser: string;
   readonly skip?: readonly string[];
   readonly withoutCheckpoint?: readonly string[];
+  readonly despiteFailedRestore?: boolean;
   readonly wait: number;
   readonly output: OutputFormat;
 }
@@ -99,6 +101,10 @@ export function addUpgrade(fleet: Command): void {
       "--without-checkpoint <cluster>",
       "take no checkpoint of this region, or of global, first (repeatable)",
       collect,
+    )
+    .option(
+      "--despite-failed-restore",
+      "deliver a repair although agents cannot switch to restored data, or cannot save the reverted rows",
     )
     .addOption(
       new Option("--wait <time>", "how long each agent and registrar may take to become ready")
@@ -176,17 +182,24 @@ function throwIfRefused(refusal: AppError | undefined): void {
 }
 
 /** Throws `upgrade-refused`. The package is tried on the hosts last, because that is slow. */
-async function assertAllowed({ site, survey, turns }: Run): Promise<void> {
+async function assertAllowed(run: Run): Promise<void> {
+  const { site, survey, turns } = run;
   const { agents, clusters } = survey;
   const { target } = site;
   throwIfRefused(
     combined([
       skippedRelease(agents, clusters, target),
-      unfinishedRestore(clusters),
+      unfinishedRestore(clusters, repairedClusters(run)),
       ...clusters.map((cluster) => lastHealthyAgent(turns, cluster)),
     ]),
   );
   throwIfRefused(combined([rejectedSettings(await findRejections(site, turns), target)]));
+}
+
+/** The first survey decides, because the restore goes on as soon as the first agents have the repair. */
+function repairedClusters({ flags, survey }: Run): string[] {
+  if (flags.despiteFailedRestore !== true) return [];
+  return survey.clusters.filter(hasFailedRestore).map(({ cluster }) => cluster);
 }
 
 function changedClusters({ survey, turns }: Run): Cluster[] {
@@ -209,6 +222,7 @@ function planOf(run: Run): string[] {
     turns.length === 0
       ? "change nothing, because no reachable host needs it"
       : `${subjectOf(run)}, one agent at a time`,
+    ...repairedClusters(run).map((cluster) => `go on although a restore of ${cluster} has failed`),
     ...checkpoints,
     ...turnLines(turns, survey.clusters),
     ...survey.skipped.map(({ cluster, name, reason }) => `skip ${name} of ${cluster}: ${reason}`),
@@ -250,7 +264,7 @@ async function carryOut(run: Run, { checkpoints, outcomes }: Progress): Promise<
     );
     note(pc.bold(`${name} of ${cluster} (${at + 1} of ${turns.length})`));
     try {
-      ready.push(...(await takeTurn(site, listed, flags.wait)));
+      ready.push(...(await takeTurn(site, listed, { waitMs: flags.wait, repairing: repairedClusters(run) })));
     } catch (cause) {
       throw stopAt(listed, cause);
     }

@@ -14,7 +14,7 @@ export { prepareTempDirPrefix, removeOwnTempDirs } from "./procedures/checkpoint
 export { locateFleetStore, openFleetStore, namedStore } from "./procedures/fleet-store.ts";
 export { type KeyOwner, assertRightStoreToRotate, storesOf } from "./procedures/rotation-guard.ts";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.ts";
-export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.ts";
+export { readmitRegion, restoreCluster, withSwitchedAgents } from "./procedures/restore-cluster.ts";
 export { isReachableFromRouter } from "./procedures/routers.ts";
 export { readStoreStatus } from "./procedures/store-status.ts";
 export type { Difference, Outcome, ShownRow } from "./rewrite/difference.ts";

@@ -2,10 +2,10 @@
  * Polls one agent after a restore's commit, and describes its progress through these states:
  *
  *   1. It is in an old generation. The command tells it to check the store.
- *   2. It downloads the checkpoint, and waits for its turn. The agents arrange the turns among themselves.
- *   3. It restarts, and does not respond meanwhile.
- *   4. It has the data, and is waiting for the other members.
- *   5. It is ready.
+ *   2. It builds the new database, unless it has staged it.
+ *   3. It has the data, and is ready.
+ *
+ * An agent of 0.7.0 also waits for its turn, does not respond while it restarts, and then waits for the other members.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -15,6 +15,7 @@ import { type FleetAgent, isUnreachable } from "@patina/operator";
 import type { Condition } from "./patience.ts";
 import type { RestorePlan } from "./request.ts";
 import { ANSWER_WITHIN_MS, describeAgent, triggerGenerationCheck } from "./running-agents.ts";
+import { isAboutToSwitch, restartsToRestore } from "./survey.ts";
 
 export interface Progress {
   readonly condition: Condition;
@@ -24,15 +25,16 @@ export interface Progress {
   readonly laterGeneration?: number;
 }
 
-/** A slower check of the store continues in the background, so that it does not hold up the polls of other agents. */
+/** A slower check of the store continues in the background, so that the agent's findings are still read. */
 const CHECK_AWAITED_MS = 2000;
 /** The findings with which an agent in an old generation says that it cannot switch. */
 const STUCK_FINDINGS: readonly string[] = ["blocked-restore", "left-behind"];
 
-const SILENT: Progress = { condition: "silent", text: "is restarting from the checkpoint" };
+const SILENT: Progress = { condition: "silent", text: "does not respond" };
+const RESTARTING: Progress = { condition: "restarting", text: "is restarting from the checkpoint" };
 const UNANSWERED: Progress = { condition: "failing", text: "is waiting for its checkpoint store to respond" };
 const STAGES = {
-  downloading: "is downloading the checkpoint, and still serves lookups",
+  downloading: "is preparing the new database, and still serves lookups",
   waiting: "is waiting for its turn, and still serves lookups",
   settling: "has the data, and is waiting for the other agents and their writers",
 } as const;
@@ -40,52 +42,67 @@ const STAGES = {
 export class AgentPoller {
   readonly #agent: FleetAgent;
   readonly #restore: Pick<RestorePlan, "cluster" | "generation">;
-  readonly #closed = new AbortController();
+  readonly #signal: AbortSignal;
+  #mayRestart: boolean;
   #isTold = false;
   #isCheckOverdue = false;
   #check: Promise<number | AppError> | undefined;
 
-  constructor(agent: FleetAgent, restore: Pick<RestorePlan, "cluster" | "generation">) {
+  /** `mayRestart` applies until the agent has reported its release. */
+  constructor(
+    agent: FleetAgent,
+    restore: Pick<RestorePlan, "cluster" | "generation">,
+    mayRestart: boolean,
+    signal: AbortSignal,
+  ) {
     this.#agent = agent;
     this.#restore = restore;
+    this.#mayRestart = mayRestart;
+    this.#signal = signal;
   }
 
-  /** Also prompts the agent to switch, if it has not begun to. */
+  /** Prompts the agent to read the restore. A later poll reports the response. */
+  tell(): void {
+    this.#isTold = true;
+    this.#check ??= triggerGenerationCheck(this.#agent, this.#signal).catch(asAppError);
+  }
+
+  /** Also prompts the agent to switch, if it has not begun to. Never throws. */
   async poll(): Promise<Progress> {
-    return this.#ask().catch((thrown: unknown) => progressAfter(asAppError(thrown)));
+    return this.#ask().catch((thrown: unknown) => this.#progressAfter(asAppError(thrown)));
   }
 
-  get isClosed(): boolean {
-    return this.#closed.signal.aborted;
-  }
-
-  close(): void {
-    this.#closed.abort();
+  get #silence(): Progress {
+    return this.#mayRestart ? RESTARTING : SILENT;
   }
 
   async #ask(): Promise<Progress> {
     const { cluster, generation } = this.#restore;
-    const running = await describeAgent(this.#agent, cluster);
-    if (running === undefined) return SILENT;
+    const options = { signal: this.#signal, timeoutMs: ANSWER_WITHIN_MS };
+    const running = await describeAgent(this.#agent, cluster, options);
+    if (running === undefined) return this.#silence;
     if (running.generation > generation) return this.#found(running.generation);
-    const client = new PatinaClient(this.#agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { ready, restore: stage, findings = [] } = await client.call(API.getReadiness);
+    const readiness = await new PatinaClient(this.#agent.api).call(API.getReadiness, options);
+    const { ready, restore: stage, findings = [] } = readiness;
+    this.#mayRestart = restartsToRestore(readiness);
     if (running.generation < generation) {
-      // Even a waiting agent is told once, because it may be waiting for an earlier restore.
-      const isInLine = this.#isTold && (stage === "downloading" || stage === "waiting");
-      const progress = isInLine ? progressing(STAGES[stage]) : await this.#tell();
+      // Even an agent that is about to switch is told once, because it may know only an earlier restore.
+      const isUnderWay = this.#isTold && stage !== undefined && isAboutToSwitch(readiness);
+      const progress = isUnderWay ? progressing(STAGES[stage]) : await this.#tellAndWait();
       const finding = findings.find(({ name }) => STUCK_FINDINGS.includes(name));
       if (finding === undefined || progress.laterGeneration !== undefined) return progress;
-      return { condition: "stuck", text: `reports ${finding.name}: ${finding.text}` };
+      // An agent that is slower than its peers is left behind for a while, but needs no help.
+      const isOnlyLate = isUnderWay && findings.every(({ name }) => name !== "blocked-restore");
+      return isOnlyLate ? progress : { condition: "stuck", text: `reports ${finding.name}: ${finding.text}` };
     }
-    if (stage !== undefined) return progressing(STAGES[stage]);
+    // A settling agent accepts writes, unless it runs 0.7.0.
+    if (stage !== undefined && (stage !== "settling" || this.#mayRestart)) return progressing(STAGES[stage]);
     if (ready) return { condition: "ready", text: "is ready" };
     return progressing("has the data, and is looking for the other members");
   }
 
-  async #tell(): Promise<Progress> {
-    this.#isTold = true;
-    this.#check ??= triggerGenerationCheck(this.#agent, this.#closed.signal).catch(asAppError);
+  async #tellAndWait(): Promise<Progress> {
+    this.tell();
     const outcome = await Promise.race([this.#check, delay(CHECK_AWAITED_MS, undefined, { ref: false })]);
     const wasOverdue = this.#isCheckOverdue;
     this.#isCheckOverdue = outcome === undefined;
@@ -93,7 +110,12 @@ export class AgentPoller {
     this.#check = undefined;
     if (!(outcome instanceof AppError)) return this.#found(outcome);
     // A check that has timed out must not make a responding agent look like a restarting one.
-    return wasOverdue && isUnreachable(outcome) ? UNANSWERED : progressAfter(outcome);
+    return wasOverdue && isUnreachable(outcome) ? UNANSWERED : this.#progressAfter(outcome);
+  }
+
+  #progressAfter(error: AppError): Progress {
+    if (isUnreachable(error)) return this.#silence;
+    return { condition: "failing", text: `answers ${error.code}: ${error.message}` };
   }
 
   #found(found: number): Progress {
@@ -107,8 +129,4 @@ export class AgentPoller {
 
 function progressing(text: string): Progress {
   return { condition: "progressing", text };
-}
-
-function progressAfter(error: AppError): Progress {
-  return isUnreachable(error) ? SILENT : { condition: "failing", text: `answers ${error.code}: ${error.message}` };
 }

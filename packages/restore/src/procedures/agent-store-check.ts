@@ -20,7 +20,7 @@ export async function haveAgentCheckStore(
   isDryRun: boolean,
 ): Promise<void> {
   const storeGeneration = await highestGenerationInUse(objects, cluster);
-  // An agent that finds a newer generation than its own restarts, which a dry run must not cause.
+  // An agent that finds a newer generation than its own switches to it, which a dry run must not cause.
   const agents = running.filter(({ generation }) => !isDryRun || generation >= storeGeneration).slice(0, ASKED_MAX);
   const decided = new AbortController();
   let error: AppError | undefined;

@@ -3,13 +3,13 @@ import { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { parseSchema, quoteName } from "@patina/database";
-import type { AgentCheck } from "./agent-checks.ts";
+import { type AgentCheck, isGuardedByCheck } from "./agent-checks.ts";
 import type { RestoreCluster } from "./request.ts";
 import { ANSWER_WITHIN_MS } from "./running-agents.ts";
 
 const COUNTED_WITHIN_MS = 120_000;
 /** Once one agent has counted, the others only improve the estimate, and get this much longer. */
-const STRAGGLERS_MS = 10_000;
+const STRAGGLERS_MS = 2000;
 /**
  * How many agents are asked to count. One is not enough, because agents on different sides of a network partition have
  * different rows.
@@ -25,17 +25,19 @@ type Counts = Record<string, number>;
  *   had those rows or no longer remembers deleting them.
  */
 export async function changedRows(
-  { isForced, say }: RestoreCluster,
+  restore: RestoreCluster,
   checks: readonly AgentCheck[],
   checkpoint: string,
   restored: Counts,
 ): Promise<Counts> {
+  const { isForced, say } = restore;
   const changed: Counts = {};
   const raiseEstimates = (counts: Readonly<Counts>): void => {
     for (const [table, rows] of Object.entries(counts)) if (rows > (changed[table] ?? 0)) changed[table] = rows;
   };
   const isTroubled = (check: AgentCheck): boolean => "faults" in check;
   const asked = checks.toSorted((a, b) => Number(isTroubled(a)) - Number(isTroubled(b))).slice(0, COUNTING_MAX);
+  const willStage = checks.some(({ agent }) => !isGuardedByCheck(restore, agent));
   const stragglers = new AbortController();
   const { signal } = stragglers;
   let timer: NodeJS.Timeout | undefined;
@@ -43,19 +45,21 @@ export async function changedRows(
     asked.map(async (check) => {
       const { api } = check.agent;
       // An agent that gave no verdict may only be slow, and deserves the full time if there is nobody else to ask.
-      const isWorthWaitingFor = !isTroubled(check) || asked.every(({ verdict }) => verdict === "unknown");
+      const isWorthWaitingFor =
+        !isTroubled(check) || (!willStage && asked.every(({ verdict }) => verdict === "unknown"));
       const client = new PatinaClient(api, { timeoutMs: isWorthWaitingFor ? COUNTED_WITHIN_MS : ANSWER_WITHIN_MS });
-      raiseEstimates(await sizeDifferences(api, restored));
-      raiseEstimates((await client.call(API.countBeyondCheckpoint, { path: { id: checkpoint }, signal })).rows);
+      const sizing = sizeDifferences(api, restored).then(raiseEstimates);
+      const counting = client.call(API.countBeyondCheckpoint, { path: { id: checkpoint }, signal });
+      raiseEstimates((await counting.finally(async () => sizing)).rows);
       timer ??= setTimeout(() => stragglers.abort(), STRAGGLERS_MS);
     }),
   );
   clearTimeout(timer);
   const [first] = outcomes;
   if (first?.status !== "rejected" || outcomes.some(({ status }) => status === "fulfilled")) return changed;
-  // If no agent has given a verdict, a count is the only evidence that any of them can read the checkpoint.
+  // Without a verdict or a stage, a count is the only evidence that any agent can read the checkpoint.
   const hasVerdict = checks.some(({ verdict }) => verdict === "able" || verdict === "unable");
-  if (!hasVerdict && isForced !== true) throw first.reason;
+  if (!hasVerdict && !willStage && isForced !== true) throw first.reason;
   say(`no agent can count the changed rows, so the plan may show too few: ${messageOf(first.reason)}`);
   return changed;
 }

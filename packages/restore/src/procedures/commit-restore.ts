@@ -3,18 +3,32 @@
  * restore. The database has the backup's data, but preserves the running agents' current API tokens and worker drains.
  * If the global app index is recreated from the regions instead of a backup, the user's tables are preserved too.
  */
+import { statSync } from "node:fs";
 import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
+import { type AgentCheck, assertEnoughAgentsCanRestore } from "./agent-checks.ts";
 import { recentCheckpointOf } from "./cluster-up-or-down.ts";
+import { compareWithCluster } from "./comparison.ts";
 import { openNextGeneration } from "./generations.ts";
-import { keepLeasedRows, planLeases } from "./leased-rows.ts";
+import { keepLeasedRows } from "./leased-rows.ts";
 import { withInitialDatabase, type InitialDatabase } from "./opening.ts";
 import { planOf } from "./plan.ts";
 import type { RestorePlan, RestoreCluster } from "./request.ts";
-import { type RunningAgent, findRunningAgents } from "./running-agents.ts";
+import type { RunningAgent } from "./running-agents.ts";
+import { Staging } from "./staging.ts";
 import { uploadInitialDatabase } from "./store-opening.ts";
+import { type Survey, surveyCluster } from "./survey.ts";
+import { faultLines, planSwitching } from "./switching.ts";
 
-/** The result of the first build: the final plan, or the agents' newer state if the database must be built again. */
-type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonly RunningAgent[] };
+/** A plan, and the latest survey of its cluster. */
+export interface Planned {
+  readonly plan: RestorePlan;
+  readonly survey: Survey;
+}
+
+interface Built extends Planned {
+  readonly database: InitialDatabase;
+  readonly checks: readonly AgentCheck[];
+}
 
 /**
  * Builds the database, commits the restore, and returns its plan. A dry run neither asks the operator nor commits.
@@ -23,10 +37,11 @@ type FirstBuild = { readonly plan: RestorePlan } | { readonly retryWith: readonl
 export async function buildAndCommit(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  firstSurvey: Survey,
   generation: number,
-): Promise<RestorePlan> {
-  const { fleet, cluster, say } = restore;
+): Promise<Planned> {
+  const { cluster, say } = restore;
+  const { running } = firstSurvey;
   const keepsUserTables = restore.from === undefined; // Without a checkpoint, the global index is being recreated.
   // `ordersDigest` changes with an agent's tokens and drains, and `userDataDigest` with the user's tables.
   const preservedDigestOf = ({ ordersDigest, userDataDigest }: RunningAgent): string =>
@@ -36,56 +51,72 @@ export async function buildAndCommit(
   // the checkpoint that the operator has confirmed.
   const storeWithFixedList = withManifestCache(objects, cluster);
   const mayBeRunning = running.length === 0 ? await recentCheckpointOf(storeWithFixedList, cluster) : undefined;
-
-  const first = await withInitialDatabase<FirstBuild>(
-    restore,
-    storeWithFixedList,
-    { running, generation },
-    async (database) => {
+  const withBuilt = async <T>(survey: Survey, use: (built: Built) => Promise<T>): Promise<T> =>
+    withInitialDatabase(restore, storeWithFixedList, { survey, generation }, async (database) => {
+      const comparison = await compareWithCluster(restore, objects, database, survey, generation);
       const plan = {
-        ...(await planOf(restore, database, running, generation)),
-        ...(await planLeases(restore, objects, database, running, generation)),
+        ...planOf(restore, survey, database, comparison, generation),
         ...(mayBeRunning && { mayBeRunning }),
       };
-      if (restore.isDryRun === true) return { plan };
-      await restore.confirm?.(plan);
-      // Somebody may have revoked a token while the operator was reading the plan, and the built database would make
-      // that token valid again. So fetch the agents' state again, and rebuild if the preserved data has changed.
-      const runningNow = running.length > 0 ? await findRunningAgents(fleet, cluster) : running;
-      const isOutdated = runningNow.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
-      if (isOutdated) return { retryWith: runningNow };
-      return { plan: await commit(restore, objects, database, runningNow, plan) };
-    },
-  );
-  if ("plan" in first) return first.plan;
+      return use({ plan, survey, database, checks: comparison.checks });
+    });
+
+  const first = await withBuilt<Planned | { readonly retryWith: Survey }>(firstSurvey, async (built) => {
+    if (restore.isDryRun === true) return built;
+    await restore.confirm?.(built.plan);
+    // Somebody may have revoked a token while the operator was reading the plan, and the built database would make
+    // that token valid again. So survey the agents again, and rebuild if the preserved data has changed.
+    const survey = running.length > 0 ? await surveyCluster(restore, firstSurvey) : firstSurvey;
+    const isOutdated = survey.running.some((agent) => !digestsBeforeBuild.has(preservedDigestOf(agent)));
+    return isOutdated ? { retryWith: survey } : commit(restore, objects, built, survey);
+  });
+  if ("plan" in first) return first;
 
   // The second build is committed without another confirmation.
   say(`${keepsUserTables ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
-  return withInitialDatabase(restore, storeWithFixedList, { running: first.retryWith, generation }, async (rebuilt) => {
-    const plan = await planOf(restore, rebuilt, first.retryWith, generation);
-    const leases = await planLeases(restore, objects, rebuilt, first.retryWith, generation);
-    return commit(restore, objects, rebuilt, first.retryWith, { ...plan, ...leases });
-  });
+  return withBuilt(first.retryWith, async (rebuilt) => commit(restore, objects, rebuilt, rebuilt.survey));
 }
 
 /**
- * Uploads the database, and commits the restore by writing the cluster's next generation number to the store. The
- * messages call that write "opening" the generation. Returns the final plan.
+ * Uploads the database, has the agents stage it, and commits the restore by writing the cluster's next generation
+ * number to the store. The messages call that write "opening" the generation.
  */
-async function commit(
-  restore: RestoreCluster,
-  objects: ObjectStore,
-  database: InitialDatabase,
-  running: readonly RunningAgent[],
-  confirmed: RestorePlan,
-): Promise<RestorePlan> {
-  const plan = await keepLeasedRows(restore, objects, database, running, confirmed);
+async function commit(restore: RestoreCluster, objects: ObjectStore, built: Built, survey: Survey): Promise<Planned> {
   const { say } = restore;
-  const { generation } = plan;
+  const withLeases = await keepLeasedRows(restore, objects, built.database, survey, built.plan);
+  const { generation, refused } = withLeases;
+  const bytes = statSync(built.database.database).size;
   say(`storing it in ${objects.url}`);
-  const manifest = await uploadInitialDatabase(objects, database);
-  say(`opening generation ${generation}`);
-  restore.onStage?.("opening", generation);
-  await openNextGeneration(restore, objects, manifest, plan);
-  return plan;
+  const manifest = await uploadInitialDatabase(objects, built.database);
+  const planned = { generation, checkpoint: manifest.id, ...(refused && { refused }) };
+  const staging = new Staging(restore.isAtOnce === true ? [] : survey.running, planned, say);
+  try {
+    const plan = { ...withLeases, ...judgeStages(restore, built, await staging.build(bytes)) };
+    say(`opening generation ${generation}`);
+    restore.onStage?.("opening", generation);
+    await openNextGeneration(restore, objects, manifest, plan);
+    return { plan, survey };
+  } catch (thrown) {
+    await staging.discard();
+    throw thrown;
+  }
+}
+
+/** Replaces the plan's checks with the outcomes of the stages. Throws `agents-cannot-restore`. */
+function judgeStages(
+  restore: RestoreCluster,
+  { plan, survey, checks }: Built,
+  staged: readonly AgentCheck[],
+): Pick<RestorePlan, "switching"> {
+  const latest = new Map(checks.map((check) => [check.agent.api, check]));
+  for (const check of staged) {
+    // A stage without an outcome does not refute the agent's own verdict.
+    const isKnownUnable = latest.get(check.agent.api)?.verdict === "unable";
+    if (check.verdict !== "unknown" || !isKnownUnable) latest.set(check.agent.api, check);
+  }
+  const judged = planSwitching(restore, survey, [...latest.values()]);
+  assertEnoughAgentsCanRestore(restore, judged);
+  const shown = new Set(faultLines(plan));
+  for (const line of faultLines(judged)) if (!shown.has(line)) restore.say(line);
+  return judged;
 }

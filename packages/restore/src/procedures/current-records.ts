@@ -2,34 +2,28 @@
  * Restoring yesterday's backup (checkpoint) must not bring back a token that was revoked today. A restore therefore
  * keeps today's tokens, drains and event log, and this file collects those records for the caller to merge.
  *
- * It reads the running agents first. It also reads the store's latest checkpoints if they have writes that the agents
+ * The survey has the running agents' records. This file adds the store's latest checkpoints if they have writes that the agents
  * lack, such as a revocation at an agent that has since died. Each restore increases the cluster's generation number,
  * so a source with a lower number has missed a restore, and is ignored.
  */
 import { withRestoredState } from "@patina/backup";
 import { type ObjectStore, highestGenerationInUse, isUnreadable } from "@patina/checkpoint";
-import { mapLimited } from "@patina/operator";
 import { prepareTempDirPrefix } from "./checkpoint-store.ts";
-import { type ReplicaRecords, recordsAtAgent, recordsInDatabase, latestCheckpointsAheadOf } from "./replica-records.ts";
+import { type ReplicaRecords, recordsInDatabase, latestCheckpointsAheadOf } from "./replica-records.ts";
 import type { RestoreCluster } from "./request.ts";
-import type { RunningAgent } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 
 /** Returns one entry per source that was read. `restored` is the path of the database that is being restored. */
 export async function currentRecords(
   { cluster, from, source: otherFleetStore, say }: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  { generation: agentGeneration, records }: Survey,
   restored: string,
 ): Promise<ReplicaRecords[]> {
   const storeGeneration = await highestGenerationInUse(objects, cluster);
-  const newest = Math.max(storeGeneration, ...running.map(({ generation }) => generation));
-  // Agents with the same digest have the same records, so only one of them is read.
-  const agentUrlByDigest = new Map(
-    running.filter(({ generation }) => generation === newest).map((it) => [it.preservedRecordsDigest, it.api]),
-  );
-  const replicas = (await mapLimited([...agentUrlByDigest.values()], recordsAtAgent)).flat();
+  const replicas = agentGeneration >= storeGeneration ? [...records] : [];
   // The store has nothing to add if it is in an older generation than the agents, or is empty (generation 0).
-  if (storeGeneration < newest || storeGeneration === 0) return replicas;
+  if (storeGeneration < agentGeneration || storeGeneration === 0) return replicas;
   // If the latest checkpoint is the one being restored, its records are already in the restored database.
   if (from === "latest" && otherFleetStore === undefined) return [...replicas, ...recordsInDatabase(restored)];
   try {

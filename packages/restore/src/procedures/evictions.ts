@@ -7,7 +7,8 @@ import { AppError, appNameProblem } from "@patina/base";
 import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import type { RestoreCluster, RestorePlan } from "./request.ts";
-import { ANSWER_WITHIN_MS, type RunningAgent, runningNodes } from "./running-agents.ts";
+import { ANSWER_WITHIN_MS } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 
 /** The plan is saved in the generation's record, which must stay small. */
 const APPS_NAMED_MAX = 50;
@@ -15,7 +16,7 @@ const APPS_NAMED_MAX = 50;
 /** Returns the plan's field `evicted`. A failure is only reported, because it must not prevent a restore. */
 export async function planEvictions(
   { cluster, say }: RestoreCluster,
-  running: readonly RunningAgent[],
+  { running, nodes }: Survey,
 ): Promise<Pick<RestorePlan, "evicted">> {
   const [witness] = running.toSorted((a, b) => b.generation - a.generation);
   if (witness === undefined) return {};
@@ -26,7 +27,7 @@ export async function planEvictions(
       say(`cannot tell ${what}: ${thrown.message}`);
       return [];
     });
-  const hosts = await orNothing("which hosts will be evicted", absentHosts(client, cluster, running));
+  const hosts = await orNothing("which hosts will be evicted", absentHosts(client, cluster, nodes));
   if (hosts.length === 0) return {};
   const apps =
     cluster === GLOBAL_CLUSTER
@@ -36,8 +37,7 @@ export async function planEvictions(
 }
 
 /** Names the members that are not running. One whose name is unknown, or has passed to a running host, gets its id. */
-async function absentHosts(client: PatinaClient, cluster: string, running: readonly RunningAgent[]): Promise<string[]> {
-  const staying = await runningNodes(running);
+async function absentHosts(client: PatinaClient, cluster: string, staying: ReadonlySet<string>): Promise<string[]> {
   const { members, unheard = [], evicted = [], names: routerNames = {} } = await client.call(API.listMembers);
   const absent = [...members, ...unheard]
     .map(({ nodeId }) => nodeId)

@@ -13,6 +13,7 @@ import { claimStoreOrThrow } from "./preconditions.ts";
 import type { RestoreCluster } from "./request.ts";
 import type { RunningAgent } from "./running-agents.ts";
 import { assertAgentsUseStore } from "./same-store.ts";
+import { announceSlowRequests } from "./slow-store.ts";
 
 /**
  * Describes a command that adds or deletes checkpoints, and so must prove that the store belongs to its fleet. The
@@ -22,6 +23,13 @@ import { assertAgentsUseStore } from "./same-store.ts";
 interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
   readonly work: "restore" | "prune";
   readonly running: readonly RunningAgent[];
+}
+
+interface OpenOptions {
+  readonly patience?: Patience;
+  readonly change?: StoreEdit | undefined;
+  /** Receives a message while a request is slow. */
+  readonly say?: RestoreCluster["say"];
 }
 
 /**
@@ -34,9 +42,10 @@ interface StoreEdit extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
 export async function openFleetStore(
   fleet: Fleet,
   cluster: string,
-  { patience = "long", change }: { readonly patience?: Patience; readonly change?: StoreEdit | undefined } = {},
+  { patience = "long", change, say }: OpenOptions = {},
 ): Promise<ObjectStore> {
-  const opened = await openStore(await locateFleetStore(fleet, cluster, patience), { patience });
+  const store = await openStore(await locateFleetStore(fleet, cluster, patience), { patience });
+  const opened = say === undefined ? store : announceSlowRequests(store, say);
   if (change === undefined) return opened;
   const { work, claimant, running, isDryRun = false } = change;
   const objects = isDryRun ? readOnly(opened, cluster) : explainLateMove(opened, cluster);

@@ -20,9 +20,9 @@ import {
 import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
 import { CHECKPOINTED_WITHIN_MS } from "./cluster-up-or-down.ts";
-import { planSchema, type RestoreCluster, type RestorePlan } from "./request.ts";
+import { keepsLeasedRows, planSchema, type RestoreCluster, type RestorePlan } from "./request.ts";
 import { type KnownRegion, regionsAt } from "./routers.ts";
-import type { RunningAgent } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 
 /**
  * How long an interrupted restore can be resumed. By then the agents have switched on their own, so the same command
@@ -41,27 +41,20 @@ const resumeSchema = z.object({ request: z.string(), plan: planSchema });
 export async function nextGeneration(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  survey: Survey,
+  published: KnownRegion | undefined,
 ): Promise<number> {
-  const knownGenerations = [
-    await highestGenerationInUse(objects, restore.cluster),
-    await publishedGeneration(restore, objects),
-  ];
-  return Math.max(1, ...knownGenerations, ...running.map(({ generation }) => generation)) + 1;
+  // With `source`, the data comes from another fleet's store, so the age of this store's checkpoints is irrelevant.
+  if (published !== undefined && restore.source === undefined) await warnOfOldStore(restore, objects, published);
+  const inStore = await highestGenerationInUse(objects, restore.cluster);
+  return Math.max(1, inStore, published?.generation ?? 0, survey.generation) + 1;
 }
 
 /**
- * The region's generation according to the routers (global index servers), or 0 if unknown. They reject updates from
- * any lower generation, and an emptied object store no longer shows how high the number was.
+ * The region according to the routers (global index servers), if they know it. They reject updates from any lower
+ * generation, and an emptied object store no longer shows how high the number was.
  */
-async function publishedGeneration(restore: RestoreCluster, objects: ObjectStore): Promise<number> {
-  const published = await publishedRegion(restore);
-  // With `source`, the data comes from another fleet's store, so the age of this store's checkpoints is irrelevant.
-  if (published !== undefined && restore.source === undefined) await warnOfOldStore(restore, objects, published);
-  return published?.generation ?? 0;
-}
-
-async function publishedRegion({ fleet, cluster, say }: RestoreCluster): Promise<KnownRegion | undefined> {
+export async function publishedRegion({ fleet, cluster, say }: RestoreCluster): Promise<KnownRegion | undefined> {
   if (cluster === GLOBAL_CLUSTER || fleet.global.length === 0) return undefined;
   try {
     return (await regionsAt(await findRouter(fleet))).find(({ region }) => region === cluster);
@@ -104,7 +97,7 @@ export async function openNextGeneration(
     parent: plan.generation - 1,
     reason: requester?.reason ?? reason,
     manifestId: initialCheckpoint.id,
-    ...(restore.keepsLeased === true && { keepLeased: true }),
+    ...(keepsLeasedRows(restore) && { keepLeased: true }),
     ...(plan.leased?.keptFrom && { keepLeasedFrom: plan.leased.keptFrom }),
     // All writes of the new generation must have timestamps above this floor.
     floor: String(timestampFloorOf(initialCheckpoint, atMs)),
@@ -144,7 +137,7 @@ export async function interruptedRun(
     let opened: GenerationRecord | undefined = newest;
     while (opened !== undefined && opened.atMs >= sinceMs) {
       const { data: run } = resumeSchema.safeParse(JSON.parse(opened.resume ?? "null"));
-      if (run?.request === requestIdentity(restore)) {
+      if (run !== undefined && isRepeatOf(restore, run.request, opened)) {
         const isFinished = (await objects.head(finishedKey(cluster, opened.generation))) !== undefined;
         return isFinished ? undefined : { plan: run.plan, overtakenBy: opened === newest ? undefined : newest };
       }
@@ -178,7 +171,17 @@ export async function markFinished(
   await objects.putIfAbsent(finishedKey(cluster, generation), Buffer.from('{"fmt":1}'));
 }
 
-/** Identifies a request, so that a later run can tell whether it repeats the same one. */
+/**
+ * The same command line repeats a run, although it reverted leased rows in 0.7.0, and keeps them now. So does a command
+ * that spells out the run's effect on leased rows, or leaves it to the default.
+ */
+function isRepeatOf(restore: RestoreCluster, identity: string, { keepLeased = false }: GenerationRecord): boolean {
+  const spellings = keepLeased === keepsLeasedRows(restore) ? [undefined, true, false] : [restore.keepsLeased];
+  return spellings.some((keepsLeased) => requestIdentity({ ...restore, keepsLeased }) === identity);
+}
+
+/** Identifies a request as the operator has typed it. */
 function requestIdentity({ from, source, reason, keepsLeased }: RestoreCluster): string {
-  return JSON.stringify([from, source?.url, reason, ...(keepsLeased === true ? ["keep-leased"] : [])]);
+  const flags = keepsLeased === undefined ? [] : [keepsLeased ? "keep-leased" : "no-keep-leased"];
+  return JSON.stringify([from, source?.url, reason, ...flags]);
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { type LeaseHolder, leaseSources, type PreviousRestore } from "./lease-sources.ts";
 
-const at = (node: string, generation: number, isInLine = false): LeaseHolder => ({ node, generation, isInLine });
+const at = (node: string, generation: number, isSwitching = false): LeaseHolder => ({ node, generation, isSwitching });
 const REVERTING = { parent: 2, running: ["a", "b", "c"] };
 const KEEPING = { ...REVERTING, keepLeased: true };
 
@@ -26,7 +26,7 @@ test("rows that the previous restore keeps stay kept, whether their agent waits 
   expect(decide(KEEPING, at("a", 3), at("c", 2, true))).toEqual({ kept: "ca", unreverted: "", outdated: "", from });
 });
 
-test("rows that the previous restore reverts are kept only at an agent that awaits its turn", () => {
+test("rows that the previous restore reverts are kept only at an agent that is about to switch", () => {
   const decision = decide(REVERTING, at("a", 3), at("b", 2), at("c", 2, true));
   expect(decision).toEqual({ kept: "ca", unreverted: "c", outdated: "b", from: { c: 2 } });
   expect(decide(REVERTING, at("a", 3)).from).toEqual({});

@@ -1,7 +1,7 @@
 /**
  * Decides whose leased rows a restore can keep. An agent that has missed a restore may still have the bad rows that the
- * restore removed, so normally only the newest generation counts. During the turns of the previous restore, however,
- * agents in an older generation are merely waiting or restarting, and their rows are the ones that lookups return.
+ * restore removed, so normally only the newest generation counts. Just after the previous restore, however, agents in
+ * an older generation may merely be about to switch, and their rows are the ones that lookups return.
  */
 import { oldestKeptGeneration } from "@patina/backup";
 import type { GenerationRecord } from "@patina/checkpoint";
@@ -9,8 +9,8 @@ import type { GenerationRecord } from "@patina/checkpoint";
 export interface LeaseHolder {
   readonly node: string;
   readonly generation: number;
-  /** Whether the agent reports that it is awaiting its turn. */
-  readonly isInLine: boolean;
+  /** Whether the agent reports that it is about to switch to the previous restore. */
+  readonly isSwitching: boolean;
 }
 
 export type PreviousRestore = Pick<GenerationRecord, "parent" | "running" | "keepLeased" | "keepLeasedFrom">;
@@ -41,7 +41,7 @@ export function leaseSources<Agent extends LeaseHolder>(
   const isUnaffected = ({ node, generation }: Agent): boolean => generation >= (oldestByNode.get(node) ?? parent);
   const newest = Math.max(...agents.map(({ generation }) => generation));
   const isKept = (agent: Agent): boolean =>
-    agent.generation === newest || isUnaffected(agent) || (agent.isInLine && wasRunning.has(agent.node));
+    agent.generation === newest || isUnaffected(agent) || (agent.isSwitching && wasRunning.has(agent.node));
 
   const kept = agents.filter(isKept).sort((a, b) => a.generation - b.generation);
   const unreverted = previous === undefined ? [] : kept.filter((agent) => !isUnaffected(agent));

@@ -1,5 +1,5 @@
 /**
- * Counts the leased rows that a restore would change, and copies them into the initial database for `--keep-leased`.
+ * Counts the leased rows that a restore would change, and copies them into the initial database if they are kept.
  *
  * Each agent carries over its own leases when it switches. Without this copy, however, the first agent to switch would
  * list the other workers' dead machines until those workers had switched too.
@@ -8,16 +8,15 @@ import { PatinaClient } from "@patina/api/client";
 import { revocationTimesByNode } from "@patina/backup";
 import { AppError, messageOf, originNode } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
-import { API } from "@patina/contract";
 import { carryOverLeases, compareLeases, describeImage, type LeaseComparison } from "@patina/database";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { select } from "../rewrite/exact-query.ts";
 import { previousRestore } from "./generations.ts";
 import { type LeaseSources, leaseSources } from "./lease-sources.ts";
 import type { InitialDatabase } from "./opening.ts";
-import { revokedHostsOf } from "./replica-records.ts";
-import type { RestoreCluster, RestorePlan } from "./request.ts";
-import { ANSWER_WITHIN_MS, namesOf, type RunningAgent } from "./running-agents.ts";
+import { keepsLeasedRows, type RestoreCluster, type RestorePlan } from "./request.ts";
+import { namesOf, type RunningAgent } from "./running-agents.ts";
+import { isAboutToSwitch, type Survey } from "./survey.ts";
 
 /** An agent that hangs must not hold up the restore. */
 const QUERY_SECONDS_MAX = 15;
@@ -38,29 +37,30 @@ export async function planLeases(
   restore: RestoreCluster,
   objects: ObjectStore,
   { database }: InitialDatabase,
-  running: readonly RunningAgent[],
+  survey: Survey,
   generation: number,
 ): Promise<Pick<RestorePlan, "leased">> {
   if (restore.cluster === GLOBAL_CLUSTER) return {};
-  const { leased } = await compareAgents(restore, database, await findSources(restore, objects, running, generation));
+  const { leased } = await compareAgents(restore, database, await findSources(restore, objects, survey, generation));
   const isEmpty = Object.keys(leased.rows).length + leased.unread.length === 0;
-  return isEmpty && !leased.isKept ? {} : { leased };
+  return isEmpty && !leased.isKept && restore.keepsLeased === undefined ? {} : { leased };
 }
 
 /**
- * Copies the running agents' leases and their rows if the request asks for that, and returns the updated plan. Call it
+ * Copies the running agents' leases and their rows if they are kept, and returns the updated plan. Call it
  * just before the commit, because machines come and go while the operator reads the plan.
  */
 export async function keepLeasedRows(
   restore: RestoreCluster,
   objects: ObjectStore,
   { database, origin, atMs }: InitialDatabase,
-  running: readonly RunningAgent[],
+  survey: Survey,
   plan: RestorePlan,
 ): Promise<RestorePlan> {
-  if (restore.keepsLeased !== true) return plan;
-  const sources = await findSources(restore, objects, running, plan.generation);
+  if (!keepsLeasedRows(restore)) return plan;
+  const sources = await findSources(restore, objects, survey, plan.generation);
   const { comparisons, leased } = await compareAgents(restore, database, sources);
+  if (comparisons.every(({ leases }) => leases.length === 0)) return { ...plan, leased };
   const editor = { node: originNode(origin), wallMs: atMs };
   const unfit = comparisons.flatMap((comparison) => carryOverLeases(database, comparison, editor));
   if (unfit.length > 0)
@@ -73,37 +73,30 @@ export async function keepLeasedRows(
 async function findSources(
   { cluster }: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  { running, revoked }: Survey,
   generation: number,
 ): Promise<LeaseSources<RunningAgent>> {
   const parent = generation - 1;
-  const revoked = revocationTimesByNode(await revokedHostsOf(running, cluster));
-  const trusted = running.filter(({ node }) => !revoked.has(node));
-  const holders = await mapLimited(trusted, async (agent) => ({
-    ...agent,
-    isInLine: agent.generation < parent && (await isAwaitingTurn(agent)),
-  }));
+  const revokedNodes = revocationTimesByNode(revoked);
+  const holders = running
+    .filter(({ node }) => !revokedNodes.has(node))
+    .map((agent) => ({ ...agent, isSwitching: agent.generation < parent && isAboutToSwitch(agent.readiness) }));
   return leaseSources(holders, parent, await previousRestore(objects, cluster, generation));
 }
 
-async function isAwaitingTurn({ api }: RunningAgent): Promise<boolean> {
-  const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
-  const stage = (await client.call(API.getReadiness).catch(() => undefined))?.restore;
-  return stage === "downloading" || stage === "waiting";
-}
-
 async function compareAgents(
-  { keepsLeased = false, say }: RestoreCluster,
+  restore: RestoreCluster,
   database: string,
   { kept, unreverted, outdated, keepLeasedFrom }: LeaseSources<RunningAgent>,
 ): Promise<{ comparisons: LeaseComparison[]; leased: NonNullable<RestorePlan["leased"]> }> {
+  const keepsLeased = keepsLeasedRows(restore);
   const unread: string[] = [];
   const results = await mapLimited(kept, async ({ api, name }) => {
     const client = new PatinaClient(api);
     try {
       return [await compareLeases(async (...query) => select(client, ...query, QUERY_SECONDS_MAX), database)];
     } catch (thrown) {
-      say(`cannot read the leases of ${name}: ${messageOf(thrown)}`);
+      restore.say(`cannot read the leases of ${name}: ${messageOf(thrown)}`);
       unread.push(name);
       return [];
     }

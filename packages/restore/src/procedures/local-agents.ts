@@ -61,11 +61,16 @@ export async function startLocalAgents(
       cluster,
       nodeDir,
       bootstrap: true,
-      say: (message, details) => say(`${name}: ${message} ${JSON.stringify(details)}`),
+      say: (message, details) => say(`${name}: ${message}${detailsText(details)}`),
       onProgress: (progress) => onProgress(name, progress),
     });
   }
   return [];
+}
+
+function detailsText(details: Readonly<Record<string, unknown>> = {}): string {
+  const pairs = Object.entries(details).map(([name, value]) => `${name} ${String(value)}`);
+  return pairs.length === 0 ? "" : ` (${pairs.join(", ")})`;
 }
 
 /**

@@ -17,7 +17,7 @@ import { currentRecords } from "./current-records.ts";
 import { presentMs } from "./future-timestamps.ts";
 import type { RestoreCluster } from "./request.ts";
 import { type RestoredData, withCheckpointData, withRebuiltIndex } from "./restored-data.ts";
-import { type RunningAgent, runningNodes } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 import { mergeEvents, mergeOrders, validTokens } from "./tokens.ts";
 
 export interface InitialDatabase extends RestoredData {
@@ -36,37 +36,36 @@ export interface InitialDatabase extends RestoredData {
 export async function withInitialDatabase<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
-  { running, generation }: { readonly running: readonly RunningAgent[]; readonly generation: number },
+  { survey, generation }: { readonly survey: Survey; readonly generation: number },
   use: (initial: InitialDatabase) => Promise<T>,
 ): Promise<T> {
   const completeAndUse = async (data: RestoredData): Promise<T> =>
-    use(await completeDatabase(restore, objects, running, generation, data));
+    use(await completeDatabase(restore, objects, survey, generation, data));
   // Both functions perform step 1, and then call `completeAndUse`. Only a rebuild names no checkpoint (`from`).
-  if (restore.from === undefined) return withRebuiltIndex(restore, objects, running, completeAndUse);
-  return withCheckpointData(restore, restore.from, objects, running, completeAndUse);
+  if (restore.from === undefined) return withRebuiltIndex(restore, objects, survey, completeAndUse);
+  return withCheckpointData(restore, restore.from, objects, survey, completeAndUse);
 }
 
 /** Performs steps 2 and 3 on the temporary database. */
 async function completeDatabase(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  survey: Survey,
   generation: number,
   data: RestoredData,
 ): Promise<InitialDatabase> {
   const isFromOtherFleet = restore.source !== undefined;
   // Read today's tokens, orders and events from the running agents and the latest checkpoints. `current` has one entry
   // for each source that could be read.
-  const current = await currentRecords(restore, objects, running, data.database);
+  const current = await currentRecords(restore, objects, survey, data.database);
   // If no source could be read, the database keeps its old tokens and orders, unless they are another fleet's.
   const keepsRestoredRecords = current.length === 0 && !isFromOtherFleet;
   const tokens = keepsRestoredRecords ? undefined : validTokens(current);
   const orders = keepsRestoredRecords ? undefined : mergeOrders(current, await presentMs(objects));
-  // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
-  const members = await runningNodes(running);
   const atMs = Math.floor(await objects.now());
   const origin = prepareNextGeneration(data.database, {
-    members,
+    // Running agents stay members, so that their machines do not count as down during the switch.
+    members: survey.nodes,
     tokens,
     orders,
     isCopy: isFromOtherFleet,

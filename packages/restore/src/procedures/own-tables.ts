@@ -12,19 +12,19 @@ import { INDEX_TABLES } from "@patina/router";
 import { newNodeId } from "@patina/system";
 import { select } from "../rewrite/exact-query.ts";
 import { addLatestCheckpoint, type UsableRouters } from "./checkpoint-rows.ts";
-import { revokedHostsOf } from "./replica-records.ts";
 import type { OwnTables, RestoreCluster } from "./request.ts";
 import type { RunningAgent } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 
 /** Creates the database `path` with the user's tables and an empty index. Throws if copying from a router fails. */
 export async function createWithOwnTables(
   path: string,
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
+  survey: Survey,
 ): Promise<OwnTables> {
   const { cluster } = restore;
-  const usable = await findUsableRouters(running, cluster);
+  const usable = findUsableRouters(survey);
   // Each restore increases the generation. If the store is at 4 and the routers are at 3, they have missed a restore.
   const storeGeneration = await highestGenerationInUse(objects, cluster);
   const target = new NewDatabase(path, cluster); // The file is not created yet.
@@ -45,7 +45,7 @@ export async function createWithOwnTables(
   }
 
   // 3. If neither source was usable, the tables start empty.
-  if (!target.exists) target.create(await schemaOfFirst(running));
+  if (!target.exists) target.create(await schemaOfFirst(survey.running));
   return summarize(path, checkpointTables, damage[0]);
 }
 
@@ -61,8 +61,7 @@ function summarize(path: string, checkpointTables: ReadonlySet<string>, damage: 
 /**
  * Returns the routers to copy from: among those whose certificate is not revoked, all that have the highest generation.
  */
-async function findUsableRouters(running: readonly RunningAgent[], cluster: string): Promise<UsableRouters> {
-  const revoked = await revokedHostsOf(running, cluster);
+function findUsableRouters({ running, revoked }: Survey): UsableRouters {
   const revokedNodes = revocationTimesByNode(revoked);
   const trusted = running.filter(({ node }) => !revokedNodes.has(node));
   const routerGeneration = Math.max(0, ...trusted.map(({ generation }) => generation));

@@ -1,34 +1,23 @@
 /**
  * Builds the plan that an operator sees before confirming a restore, or in a dry run. The plan names the checkpoint,
- * says how old it is, and gives the number of rows that each table will have and that will be reverted. The rows are
- * counted in the restored database itself, which has already been built on the workstation (the `InitialDatabase`).
+ * says how old it is, and gives the number of rows that each table will have and that will be reverted. It is derived
+ * from facts that were gathered earlier, without any I/O.
  */
 import { tipOf } from "@patina/backup";
 import { INITIAL_CHECKPOINT_GENERATION, type Chain } from "@patina/checkpoint";
-import { describeImage } from "@patina/database";
-import { assertEnoughAgentsCanRestore, checkAgents } from "./agent-checks.ts";
-import { changedRows } from "./changed-rows.ts";
-import { planEvictions } from "./evictions.ts";
+import type { Comparison } from "./comparison.ts";
 import type { InitialDatabase } from "./opening.ts";
 import type { RestoreCluster, RestorePlan } from "./request.ts";
-import type { RunningAgent } from "./running-agents.ts";
-import { compareSchemas } from "./schema-files.ts";
+import type { Survey } from "./survey.ts";
 import { planSwitching } from "./switching.ts";
-import { countTokens } from "./tokens.ts";
 
-/** Throws `agents-cannot-restore`. */
-export async function planOf(
+export function planOf(
   restore: RestoreCluster,
-  initial: InitialDatabase,
-  running: readonly RunningAgent[],
+  survey: Survey,
+  { branches, damaged, refused, atMs, ownTables }: InitialDatabase,
+  { checks, effects }: Comparison,
   generation: number,
-): Promise<RestorePlan> {
-  const { database, branches, damaged, refused, parent, atMs, ownTables } = initial;
-  const checks = await checkAgents(initial, running);
-  const switching = await planSwitching(restore, checks);
-  assertEnoughAgentsCanRestore(restore, switching);
-  const { digest, tables, schema } = describeImage(database);
-  const schemaEffects = await compareSchemas(database, schema.sql, running);
+): RestorePlan {
   // A branch is a chain of checkpoints that ends in its tip. A network partition can leave several, which are merged.
   // If the global index is rebuilt from the regions instead of a backup, there is no branch, and `checkpoint` is null.
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
@@ -36,7 +25,6 @@ export async function planOf(
   // Branches can share their older checkpoints, which must be counted only once.
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
-  const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
   return {
     cluster: restore.cluster,
     generation,
@@ -49,15 +37,9 @@ export async function planOf(
     checkpoints: manifests.length,
     bytes: chunks.reduce((sum, { bytes }) => sum + bytes, 0),
     storedBytes: chunks.reduce((sum, { stored }) => sum + stored, 0),
-    digest,
-    rows,
-    tokens: countTokens(database),
-    // Agents compare their rows with `parent`, the checkpoint in the fleet's own store that the restore builds on.
-    changed: parent === undefined ? {} : await changedRows(restore, checks, parent.id, rows),
-    running: running.map(({ api }) => api),
-    ...schemaEffects,
-    ...switching,
-    ...(await planEvictions(restore, running)),
+    ...effects,
+    running: survey.running.map(({ api }) => api),
+    ...planSwitching(restore, survey, checks),
     ...(ownTables === undefined ? {} : { ownTables }),
   };
 }

@@ -3,7 +3,7 @@
  * operator's request, `RestorePlan` describes the data that the cluster will get, and `RestoredCluster` is the outcome.
  */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
-import type { Fleet, MovesFound } from "@patina/operator";
+import { type Fleet, GLOBAL_CLUSTER, type MovesFound } from "@patina/operator";
 import type { EventStart } from "@patina/database";
 import { z } from "zod";
 
@@ -22,14 +22,14 @@ export interface RestoreCluster {
    *   a damaged one.
    */
   readonly mode: "restore" | "replace" | "rollback";
-  /** Whether leases and the rows that they cover keep their present state. */
-  readonly keepsLeased?: boolean;
+  /** Whether leases and the rows that they cover keep their present state. Undefined unless the operator has chosen. */
+  readonly keepsLeased?: boolean | undefined;
   /** The reason to record in the object store if `asked` gives none. It also identifies a request that is resumed. */
   readonly reason: string;
   /** The details for the event log: who requested the restore, and any reason that they gave. */
   readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
-  /** Restarts all running agents together, instead of in turns. */
+  /** Commits without waiting for the agents' stages. Agents of 0.7.0 then restart together, instead of in turns. */
   readonly isAtOnce?: boolean | undefined;
   /** Restores even if half or more of the running agents cannot. */
   readonly isForced?: boolean | undefined;
@@ -45,6 +45,11 @@ export interface RestoreCluster {
   readonly onProgress: (where: string, progress: Progress) => void;
   /** Receives a message for each step. */
   readonly say: (message: string) => void;
+}
+
+/** The default is to keep them wherever there can be any. A `restore` finds no data, and the global tier has no leases. */
+export function keepsLeasedRows({ keepsLeased, cluster, mode }: RestoreCluster): boolean {
+  return keepsLeased ?? (cluster !== GLOBAL_CLUSTER && mode !== "restore");
 }
 
 const counts = z.record(z.string(), z.number());
@@ -125,11 +130,14 @@ export const planSchema = z.object({
     .optional(),
   /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
-  /** How the running agents, given by node id, restart. */
+  /** How the running agents, given by node id, switch. */
   switching: z
     .object({
       nodes: z.array(z.string()),
+      /** False for `--at-once`. Only agents of 0.7.0 take turns. */
       inTurns: z.boolean(),
+      /** Names and counts the agents of 0.7.0, which have to restart. */
+      restarting: z.object({ agents: z.string(), count: z.number() }).optional(),
       /** Stored by 0.7.0 and earlier. Names the agents whose release cannot take turns. */
       older: z.string().optional(),
       /** Why some agents cannot restore now. */
@@ -138,7 +146,7 @@ export const planSchema = z.object({
       unchecked: z.array(agentFaultSchema).optional(),
       /** Names the agents that cannot write to their disks. `unable` or `unchecked` has the details. */
       unwritable: z.string().optional(),
-      /** Names the agents that are still switching to an earlier restore. */
+      /** Names the agents of 0.7.0 that are still switching to an earlier restore. */
       unsettled: z.string().optional(),
     })
     .optional(),
@@ -159,7 +167,7 @@ export type RestorePlan = z.infer<typeof planSchema>;
 export interface RestoredAgent {
   readonly agent: string;
   /**
-   * - `begun anew`: the agent has restarted with the restored data, and is ready.
+   * - `begun anew`: the agent has switched to the restored data, and is ready.
    * - `unreachable`: the agent has not responded since before the plan.
    * - `not back`: the agent was running, and the command has stopped waiting for it.
    */

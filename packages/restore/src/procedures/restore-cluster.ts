@@ -1,6 +1,6 @@
 /**
  * The procedure behind the commands `restore`, `rollback`, `rebuild` and `readmit`. It builds the cluster's new state
- * on the operator's workstation, uploads it to the object store, and has the agents restart from it.
+ * on the operator's workstation, uploads it to the object store, and has the agents switch to it.
  *
  * Each restore increases the cluster's generation number. A single write to the store commits the restore: a record
  * such as "generation 4 starts from this checkpoint", which "opens" that generation. Before that write, nothing has
@@ -9,18 +9,19 @@
 import { backUpAndRecreateRecords, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { agentsOfCluster, findRegionAgent, type Fleet, GLOBAL_CLUSTER, settleMoves } from "@patina/operator";
-import { switchAgentsToGeneration } from "./agents.ts";
-import { buildAndCommit } from "./commit-restore.ts";
+import { AgentFollower } from "./agents.ts";
+import { buildAndCommit, type Planned } from "./commit-restore.ts";
 import { openFleetStore } from "./fleet-store.ts";
 import { presentMs, assertTimeNotInFuture, checkpointIfAhead } from "./future-timestamps.ts";
-import { interruptedRun, markFinished, nextGeneration } from "./generations.ts";
+import { interruptedRun, markFinished, nextGeneration, publishedRegion } from "./generations.ts";
 import { assertCanKeepLeased } from "./leased-rows.ts";
 import { startLocalAgents } from "./local-agents.ts";
 import { overtakenError, OvertakingWatch } from "./overtaken.ts";
 import { assertClusterState } from "./preconditions.ts";
-import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.ts";
-import { waitForRouters } from "./routers.ts";
-import { findRunningAgents, type RunningAgent } from "./running-agents.ts";
+import type { RestoreCluster, RestoredAgent, RestoredCluster, RestorePlan } from "./request.ts";
+import { type KnownRegion, waitForRouters } from "./routers.ts";
+import type { RunningAgent } from "./running-agents.ts";
+import { type Survey, surveyCluster } from "./survey.ts";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged`,
@@ -32,8 +33,12 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const { fleet, cluster, claimant, isDryRun = false, say } = restore;
   assertCanKeepLeased(restore);
   say(`asking the agents of ${cluster}`);
-  const running = await findRunningAgents(fleet, cluster);
-  const objects = await openFleetStore(fleet, cluster, { change: { work: "restore", claimant, running, isDryRun } });
+  const [survey, published] = await Promise.all([surveyCluster(restore), publishedRegion(restore)]);
+  const { running } = survey;
+  const objects = await openFleetStore(fleet, cluster, {
+    change: { work: "restore", claimant, running, isDryRun },
+    say,
+  });
 
   await assertTimeNotInFuture(objects, restore.from);
 
@@ -43,10 +48,14 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   if (earlierPlan !== undefined) {
     say(`an earlier run has opened generation ${earlierPlan.generation}, and did not finish`);
   }
-  const plan = earlierPlan ?? (await planAndCommit(restore, objects, running));
+  const planned =
+    earlierPlan === undefined
+      ? await planAndCommit(restore, objects, survey, published)
+      : { plan: earlierPlan, survey };
+  const { plan } = planned;
   if (isDryRun) return { ...plan, ...resumed, agents: [], started: false, routersBehind: [] };
   restore.onStage?.("open", plan.generation);
-  return { ...plan, ...resumed, ...(await finishRestore(restore, objects, plan)) };
+  return { ...plan, ...resumed, ...(await finishRestore(restore, objects, planned)) };
 }
 
 /** Returns the plan of an interrupted run. Throws `checkpoint-conflict` if that run was overtaken, but only once. */
@@ -64,37 +73,54 @@ async function planToResume(restore: RestoreCluster, objects: ObjectStore): Prom
 async function finishRestore(
   restore: RestoreCluster,
   objects: ObjectStore,
-  plan: RestorePlan,
+  planned: Planned,
 ): Promise<Pick<RestoredCluster, "agents" | "started" | "routersBehind" | "moves">> {
   const { cluster, say } = restore;
+  const { plan } = planned;
   const watch = new OvertakingWatch(objects, plan);
-  // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
-  // the data from before the restore.
-  await backUpAndRecreateRecords(objects, cluster);
+  const agents = await switchAgents(restore, objects, planned, watch);
   await watch.check();
-  say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
-  const launched = await startLocalAgents(restore, objects, plan);
-  const agents = await switchAgentsToGeneration(restore, plan, launched, watch);
-  // An agent has "begun anew" once it has restarted with the restored data, and is ready.
   const started = agents.some(({ state }) => state === "begun anew");
-  // An agent that is not back may still serve the old data, on which the remaining steps must not act.
-  const notBack = agents.flatMap(({ agent, state }) => (state === "not back" ? [agent] : []));
-  const fleet = withoutAgents(restore.fleet, cluster, notBack);
+  // The other agents may still serve the old data, on which the remaining steps must not act.
+  const fleet = withSwitchedAgents(restore.fleet, cluster, agents);
 
   if (started && fleet.global.length > 0) say("waiting for the routers");
-  const routersBehind = started ? await waitForRouters(fleet, plan, watch) : [];
-  await watch.check();
-  // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
-  // move.
-  const moves = started && cluster !== GLOBAL_CLUSTER ? await settleMoves({ fleet, mayWrite: true }) : undefined;
-  if (moves !== undefined) await watch.check();
+  const [routersBehind, moves] = await Promise.all([
+    started ? waitForRouters(fleet, plan, watch) : [],
+    // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
+    // move.
+    started && cluster !== GLOBAL_CLUSTER ? settleMoves({ fleet, mayWrite: true }) : undefined,
+  ]);
+  if (started) await watch.check();
   // The command fails if an agent is not back, and a script may then repeat it. That must not restore a second time.
-  if (notBack.length === 0) await markFinished(objects, plan);
+  if (agents.every(({ state }) => state !== "not back")) await markFinished(objects, plan);
   return { agents, started, routersBehind, moves };
 }
 
-function withoutAgents(fleet: Fleet, cluster: string, names: readonly string[]): Fleet {
-  const others = agentsOfCluster(fleet, cluster).filter(({ name }) => !names.includes(name));
+async function switchAgents(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  { plan, survey }: Planned,
+  watch: OvertakingWatch,
+): Promise<RestoredAgent[]> {
+  restore.say(`generation ${plan.generation} of ${plan.cluster} is open: telling the agents`);
+  // This comes first, so that a slow store cannot prolong the life of the bad data.
+  const follower = new AgentFollower(restore, plan, survey);
+  try {
+    // Make a spare copy of the record that opened the generation. If it were lost, the next agent to start would load
+    // the data from before the restore.
+    await backUpAndRecreateRecords(objects, plan.cluster);
+    await watch.check();
+    return await follower.outcome(await startLocalAgents(restore, objects, plan), watch);
+  } finally {
+    follower.close();
+  }
+}
+
+/** Leaves out the cluster's agents that have not switched, so that later requests neither ask nor wait for them. */
+export function withSwitchedAgents(fleet: Fleet, cluster: string, agents: readonly RestoredAgent[]): Fleet {
+  const behind = new Set(agents.flatMap(({ agent, state }) => (state === "begun anew" ? [] : [agent])));
+  const others = agentsOfCluster(fleet, cluster).filter(({ name }) => !behind.has(name));
   if (cluster === GLOBAL_CLUSTER) return { ...fleet, global: others };
   return { ...fleet, regions: { ...fleet.regions, [cluster]: others } };
 }
@@ -103,17 +129,19 @@ function withoutAgents(fleet: Fleet, cluster: string, names: readonly string[]):
 async function planAndCommit(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly RunningAgent[],
-): Promise<RestorePlan> {
+  survey: Survey,
+  published: KnownRegion | undefined,
+): Promise<Planned> {
+  const { running } = survey;
   const { mode, from, source: otherFleetStore, isDryRun = false, say } = restore;
   await assertClusterState(restore, running);
-  const generation = await nextGeneration(restore, objects, running);
+  const generation = await nextGeneration(restore, objects, survey, published);
   const wantsOwnLatest = mode === "replace" && from === "latest" && otherFleetStore === undefined;
   // Agents whose rows have timestamps in the future may have stopped taking checkpoints, so that `latest` is old. In
   // that case, ask them for a fresh one first.
   if (wantsOwnLatest && !isDryRun) await checkpointIfAhead(running, await presentMs(objects), say);
   say("building and checking the new state on this host");
-  return buildAndCommit(restore, objects, running, generation);
+  return buildAndCommit(restore, objects, survey, generation);
 }
 
 /**
@@ -138,5 +166,11 @@ export async function readmitRegion(
 ): Promise<RestoredCluster> {
   const client = await findRegionAgent(region.fleet, region.cluster);
   const { id } = await client.call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
-  return restoreCluster({ ...region, from: id, mode: "rollback", reason: "started over without checkpoints" });
+  return restoreCluster({
+    ...region,
+    from: id,
+    mode: "rollback",
+    keepsLeased: false,
+    reason: "started over without checkpoints",
+  });
 }

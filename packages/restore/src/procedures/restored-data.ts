@@ -20,9 +20,8 @@ import { readOnly, prepareTempDirPrefix } from "./checkpoint-store.ts";
 import { freshIndex } from "./fresh-index.ts";
 import { lowerFutureTimestamps, presentMs } from "./future-timestamps.ts";
 import { createWithOwnTables } from "./own-tables.ts";
-import { revokedHostsOf } from "./replica-records.ts";
 import type { OwnTables, RestoreCluster } from "./request.ts";
-import type { RunningAgent } from "./running-agents.ts";
+import type { Survey } from "./survey.ts";
 
 export interface RestoredData {
   /** The path of the temporary SQLite file. */
@@ -46,7 +45,7 @@ export async function withCheckpointData<T>(
   { cluster, source: otherFleet, mode, say, onProgress }: RestoreCluster,
   which: string,
   fleetStore: ObjectStore,
-  running: readonly RunningAgent[],
+  { revoked }: Survey,
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
   if (otherFleet !== undefined) await assertSourceHas(otherFleet, cluster);
@@ -60,7 +59,6 @@ export async function withCheckpointData<T>(
       hint: "Nothing was changed. Name an earlier checkpoint by its id.",
     });
   };
-  const revoked = await revokedHostsOf(running, cluster);
   const request = { objects, cluster, which, prefix: tempDirPrefix, revoked, say };
   return withRestoredState({ ...request, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) => {
     const isRestamped = await lowerFutureTimestamps(request, state, await presentMs(fleetStore));
@@ -87,13 +85,13 @@ async function assertSourceHas(source: ObjectStore, cluster: string): Promise<vo
 export async function withRebuiltIndex<T>(
   restore: RestoreCluster,
   fleetStore: ObjectStore,
-  running: readonly RunningAgent[],
+  survey: Survey,
   use: (data: RestoredData) => Promise<T>,
 ): Promise<T> {
   const dir = await mkdtemp(prepareTempDirPrefix());
   try {
     const database = join(dir, DATABASE_FILE);
-    const ownTables = await createWithOwnTables(database, restore, fleetStore, running);
+    const ownTables = await createWithOwnTables(database, restore, fleetStore, survey);
     const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await fleetStore.now()));
     // `restampImage` does two things: it lowers any future timestamps in the user's tables, and inserts the index rows.
     restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(fleetStore) });

@@ -33,7 +33,9 @@ export interface KnownRegion {
 const ANSWER_WITHIN_MS = 5000;
 /** How long to wait for the routers. This covers several heartbeats of a region. */
 const FOLLOWED_WITHIN_MS = 60_000;
-const POLL_MS = 500;
+const POLL_MS = 100;
+/** Each poll of a restored index lists all apps. */
+const INDEX_POLL_MS = 500;
 
 export async function regionsAt(router: PatinaClient): Promise<readonly KnownRegion[]> {
   return (await router.call(API.listRegions)).regions;
@@ -63,7 +65,8 @@ export async function isReachableFromRouter(fleet: Fleet, region: string): Promi
  */
 export async function waitForRouters(fleet: Fleet, plan: RestorePlan, watch: OvertakingWatch): Promise<string[]> {
   const deadlineMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
-  for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(POLL_MS)) {
+  const pollMs = plan.cluster === GLOBAL_CLUSTER ? INDEX_POLL_MS : POLL_MS;
+  for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(pollMs)) {
     await watch.poll();
     const stillBehind = await mapLimited(behind, async (router) =>
       (await isBehind(router, fleet, plan)) ? [router] : [],

@@ -3,7 +3,7 @@
  * generation (the numbered period between two restores), and a digest of each table. Agents with equal digests have the
  * same rows, so later steps read only one of them.
  */
-import { PatinaClient } from "@patina/api/client";
+import { type CallOptions, PatinaClient } from "@patina/api/client";
 import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import { MEMBERS_TABLE_NAME, ORDERS, SCHEMAS_TABLE_NAME, TOKENS } from "@patina/database";
@@ -33,10 +33,14 @@ export async function findRunningAgents(fleet: Fleet, cluster: string): Promise<
 }
 
 /** Reads an agent's generation and digests. Undefined if it is unreachable, or belongs to another cluster. */
-export async function describeAgent(agent: FleetAgent, clusterName: string): Promise<RunningAgent | undefined> {
+export async function describeAgent(
+  agent: FleetAgent,
+  clusterName: string,
+  options: CallOptions = {},
+): Promise<RunningAgent | undefined> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { node, cluster, tables } = await client.call(API.getDigest);
+    const { node, cluster, tables } = await client.call(API.getDigest, options);
     if (cluster.name !== clusterName) return undefined;
     // Revocations are stored in the table of tokens, drains in that of orders, and events in that of members.
     const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
@@ -78,8 +82,8 @@ export async function runningNodes(running: readonly RunningAgent[]): Promise<Se
 }
 
 /**
- * Makes the agent read the newest generation in its store, and returns that number. The agent restarts if it is in an
- * older generation.
+ * Makes the agent read the newest generation in its store, and returns that number. The agent switches to it
+ * if it is in an older one.
  */
 export async function triggerGenerationCheck({ api }: FleetAgent, signal: AbortSignal): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });

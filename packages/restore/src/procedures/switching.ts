@@ -1,38 +1,37 @@
 /** Plans how the running agents switch to the restored data, and tells the operator what that means for lookups. */
-import { PatinaClient } from "@patina/api/client";
-import { TURN_LIMITS } from "@patina/backup";
 import { printable } from "@patina/base";
-import { API } from "@patina/contract";
-import { mapLimited } from "@patina/operator";
-import type { AgentCheck } from "./agent-checks.ts";
+import { type AgentCheck, faultOf } from "./agent-checks.ts";
 import type { RestoreCluster, RestorePlan } from "./request.ts";
-import { ANSWER_WITHIN_MS, namesOf, runningNodes } from "./running-agents.ts";
+import { namesOf } from "./running-agents.ts";
+import { restartsToRestore, type Survey, type SurveyedAgent } from "./survey.ts";
 
-export async function planSwitching(
-  { isAtOnce = false }: RestoreCluster,
+type Switching = NonNullable<RestorePlan["switching"]>;
+
+/** The most agents of 0.7.0 that restart one after another. More of them form several lines. */
+const LINE_LENGTH_MAX = 4;
+
+export function planSwitching(
+  { isAtOnce = false }: Pick<RestoreCluster, "isAtOnce">,
+  { running, nodes }: Pick<Survey, "running" | "nodes">,
   checks: readonly AgentCheck[],
-): Promise<Pick<RestorePlan, "switching">> {
-  if (checks.length === 0) return {};
-  const running = checks.map(({ agent }) => agent);
+): Pick<RestorePlan, "switching"> {
+  if (running.length === 0) return {};
   const unable = checks.flatMap((check) => (check.verdict === "unable" ? check.faults : []));
   const unchecked = checks.flatMap((check) => (check.verdict === "unknown" ? check.faults : []));
-  const nodes = [...(await runningNodes(running))];
-  const states = await mapLimited(running, async ({ api }) =>
-    new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.getReadiness).catch(() => undefined),
-  );
-  const diskFaults = states.map((state) => state?.findings?.find(({ name }) => name === "unwritable-disk")?.text);
-  const unwritable = running.filter((_, at) => diskFaults[at] !== undefined);
   // An agent that was not checked still reports a disk that it cannot write to.
-  for (const [at, { agent, verdict }] of checks.entries()) {
-    const reason = diskFaults[at];
-    if (reason !== undefined && verdict !== "unable")
-      unchecked.push({ agent: agent.name, code: "store-failed", reason });
+  for (const { agent, verdict } of checks) {
+    const message = diskFaultOf(agent);
+    if (message !== undefined && verdict !== "unable")
+      unchecked.push(faultOf(agent, { code: "store-failed", message }));
   }
-  const unsettled = running.filter((_, at) => states[at]?.restore !== undefined);
+  const unwritable = running.filter((agent) => diskFaultOf(agent) !== undefined);
+  const restarting = running.filter(({ readiness }) => restartsToRestore(readiness));
+  const unsettled = restarting.filter(({ readiness }) => readiness?.restore !== undefined);
   return {
     switching: {
-      nodes,
+      nodes: [...nodes],
       inTurns: !isAtOnce,
+      ...(restarting.length > 0 && { restarting: { agents: namesOf(restarting), count: restarting.length } }),
       ...(unable.length > 0 && { unable }),
       ...(unchecked.length > 0 && { unchecked }),
       ...(unwritable.length > 0 && { unwritable: namesOf(unwritable) }),
@@ -41,28 +40,44 @@ export async function planSwitching(
   };
 }
 
+function diskFaultOf({ readiness }: SurveyedAgent): string | undefined {
+  return readiness?.findings?.find(({ name }) => name === "unwritable-disk")?.text;
+}
+
 /** The plan's lines about lookups and writes during the switch. */
 export function switchingLines({ switching }: Pick<RestorePlan, "switching">): string[] {
   if (switching === undefined) return [];
-  const { unable = [], unchecked = [], unsettled } = switching;
-  const lines = turnLines(switching);
-  for (const { agent, reason } of unable)
-    lines.push(printable(`warning: ${agent} cannot restore now, and keeps the old data until it can: ${reason}`));
-  for (const { agent, reason } of unchecked)
-    lines.push(printable(`warning: ${agent} may be unable to restore: ${reason}`));
+  const { nodes, inTurns, restarting, unsettled } = switching;
+  const lines: string[] = [];
+  if (!inTurns && (restarting?.count ?? 0) < nodes.length)
+    lines.push("warning: with --at-once, each agent refuses writes until it has built the new database");
+  lines.push(...restartLines(switching), ...faultLines({ switching }));
   if (unsettled !== undefined)
     lines.push(`warning: lookups may fail, because these agents have not finished the previous restore: ${unsettled}`);
   return lines;
 }
 
-function turnLines({ nodes, inTurns, older }: NonNullable<RestorePlan["switching"]>): string[] {
-  if (nodes.length === 1) return ["warning: lookups and writes fail while the only running agent restarts"];
-  if (!inTurns) return ["warning: all agents restart at once, so lookups and writes fail until they are back"];
-  const lines = ["switch them in turns: until all are back, writes are refused, and lookups return the present data"];
-  const together = Math.ceil(nodes.length / TURN_LIMITS.lineLength);
+export function faultLines({ switching }: Pick<RestorePlan, "switching">): string[] {
+  const { unable = [], unchecked = [] } = switching ?? {};
+  return [
+    ...unable.map((it) => `warning: ${it.agent} cannot restore now, and keeps the old data until it can: ${it.reason}`),
+    ...unchecked.map((it) => `warning: ${it.agent} may be unable to restore: ${it.reason}`),
+  ].map((line) => printable(line));
+}
+
+function restartLines({ nodes, inTurns, restarting }: Switching): string[] {
+  if (restarting === undefined) return [];
+  const { agents, count } = restarting;
+  if (nodes.length === 1)
+    return ["warning: lookups and writes fail while the only running agent restarts, because it runs 0.7.0"];
+  if (!inTurns)
+    return [`warning: the agents of 0.7.0 restart at once, so their lookups and writes fail meanwhile: ${agents}`];
+  const lines = [
+    `restart the agents of 0.7.0 in turns. Until all are back, they refuse writes, and may return the present data: ${agents}`,
+  ];
+  // Newer agents keep their places in the lines.
+  const together = Math.min(count, Math.ceil(nodes.length / LINE_LENGTH_MAX));
   if (together > 1)
     lines.push(`warning: up to ${together} agents restart together, so lookups fail for clients that use only those`);
-  if (older !== undefined)
-    lines.push(`warning: lookups may fail, because these agents seem too old to wait for their turn: ${older}`);
   return lines;
 }

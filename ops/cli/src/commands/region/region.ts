@@ -14,11 +14,12 @@ import { addRegionUndo } from "./undo.ts";
 
 const CHECKPOINT_HELP =
   "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
-const KEEP_LEASED_HELP = "keep the machines that registrars and schedulers hold under leases as they are now";
+const KEEP_LEASED_HELP = "keep the machines that registrars and schedulers hold under leases as they are now (default)";
+const NO_KEEP_LEASED_HELP = "revert leased machines too: dead ones may return, and running ones may disappear";
 
 const AT_ONCE = [
   "--at-once",
-  "restart all agents together: the old data goes sooner, but lookups fail meanwhile",
+  "commit without waiting for the agents to prepare the new database; they refuse writes until they have",
 ] as const;
 
 const FORCE = ["--force", "continue even if half or more of the running agents cannot restore now"] as const;
@@ -31,9 +32,11 @@ export function addRegion(program: Command): void {
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
     .option("--keep-leased", `with --replace, ${KEEP_LEASED_HELP}`)
+    .option("--no-keep-leased", `with --replace, ${NO_KEEP_LEASED_HELP}`)
     .action(passRegionTo(restore));
   withRollbackOptions(withRegion(region.command("rollback"), { orGlobal: true }))
     .option("--keep-leased", KEEP_LEASED_HELP)
+    .option("--no-keep-leased", NO_KEEP_LEASED_HELP)
     .action(passRegionTo(rollback));
   withDestructiveOptions(withCommon(withRegion(region.command("readmit"))))
     .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
@@ -53,7 +56,7 @@ function withRestoreOptions(command: Command): Command {
     .option(...AT_ONCE)
     .option(...FORCE)
     .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
-    .option("--replace", "replace existing data; agents restart, and keep their old data directories");
+    .option("--replace", "replace existing data; agents keep their old data directories");
 }
 
 function withRollbackOptions(command: Command): Command {

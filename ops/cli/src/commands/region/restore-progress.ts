@@ -1,6 +1,6 @@
 /**
  * Shows the progress of a restore or rollback on stderr, with the transfer rate and the remaining time. Depending on
- * the output format and the terminal, it draws a progress bar, prints JSON lines, or shows nothing.
+ * the output format and the terminal, it draws a progress bar, prints lines of text, or shows nothing.
  */
 import type { Progress } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
@@ -15,7 +15,7 @@ export interface RestoreProgress {
 const LINE_EVERY_MS = 1000;
 
 /**
- * Chooses the display. A dry run with text output and no terminal shows no progress, because JSON lines would bury its
+ * Chooses the display. A dry run with text output and no terminal shows no progress, because the lines would bury its
  * plan.
  */
 export async function restoreProgress(output: OutputFormat, isDryRun: boolean): Promise<RestoreProgress> {
@@ -24,25 +24,19 @@ export async function restoreProgress(output: OutputFormat, isDryRun: boolean): 
   return output === "table" && isDryRun ? { show: () => undefined, end: () => undefined } : new Lines();
 }
 
-/** Both values are null until bytes arrive after the first report, which may include bytes from an earlier attempt. */
-interface Pace {
-  readonly bytesPerSecond: number | null;
-  readonly remainingS: number | null;
-}
-
 class Rate {
   /** The first report for the current agent, from which the rate is measured. `done` is in bytes. */
   #first = { agent: "", atMs: 0, done: 0 };
 
-  /** The rate of the agent that is being restored. */
-  of(agent: string, { done, total }: Progress): Pace {
+  /** Undefined until bytes arrive after the first report, which may include bytes from an earlier attempt. */
+  of(agent: string, { done, total }: Progress): string | undefined {
     const nowMs = systemNow().monotonicMs;
     if (agent !== this.#first.agent) this.#first = { agent, atMs: nowMs, done };
     const bytes = done - this.#first.done;
     const elapsedMs = nowMs - this.#first.atMs;
-    if (bytes <= 0 || elapsedMs <= 0) return { bytesPerSecond: null, remainingS: null };
-    const bytesPerSecond = Math.round((bytes * 1000) / elapsedMs);
-    return { bytesPerSecond, remainingS: Math.round(((total - done) * elapsedMs) / bytes / 1000) };
+    if (bytes <= 0 || elapsedMs <= 0) return undefined;
+    const mibPerSecond = (bytes * 1000) / elapsedMs / 2 ** 20;
+    return `${mibPerSecond.toFixed(1)} MiB/s  ${Math.round(((total - done) * elapsedMs) / bytes / 1000)} s left`;
   }
 }
 
@@ -53,13 +47,15 @@ class Lines implements RestoreProgress {
 
   show(agent: string, progress: Progress): void {
     const { phase, done, total } = progress;
-    const { bytesPerSecond, remainingS } = this.#rate.of(agent, progress);
+    const pace = this.#rate.of(agent, progress);
     const nowMs = systemNow().monotonicMs;
+    const step = `${agent} ${phase}`;
     // A new agent or phase is printed at once. Only further reports of the same step are throttled.
-    if (this.#lastStep === agent + phase && nowMs - this.#lastPrintedMs < LINE_EVERY_MS) return;
-    this.#lastStep = agent + phase;
+    if (this.#lastStep === step && nowMs - this.#lastPrintedMs < LINE_EVERY_MS) return;
+    this.#lastStep = step;
     this.#lastPrintedMs = nowMs;
-    note(JSON.stringify({ agent, phase, done, total, bytes_per_s: bytesPerSecond, remaining_s: remainingS }));
+    const percent = done >= total ? 100 : Math.floor((100 * done) / total);
+    note(`${step} ${percent}%${pace === undefined ? "" : `  ${pace}`}`);
   }
 
   end(): void {
@@ -77,11 +73,9 @@ class Bar implements RestoreProgress {
 
   show(agent: string, progress: Progress): void {
     const { phase, done, total } = progress;
-    const { bytesPerSecond, remainingS } = this.#rate.of(agent, progress);
-    const left = remainingS === null ? "?" : `${remainingS} s`;
-    const rate = bytesPerSecond === null ? "?" : (bytesPerSecond / 2 ** 20).toFixed(1);
+    const pace = this.#rate.of(agent, progress) ?? "? MiB/s  ? left";
     const step = `${agent} ${phase}`;
-    this.#line.show(`${step} ${bar(done, total)}  ${rate} MiB/s  ${left} left`, step);
+    this.#line.show(`${step} ${bar(done, total)}  ${pace}`, step);
   }
 
   end(): void {

@@ -1,6 +1,6 @@
 /**
  * Words the plan and the result of `patina region restore` and `patina region rollback`. The plan has one line per
- * consequence, such as "restart its 3 running agents".
+ * consequence, such as "switch its 3 running agents to the restored data".
  */
 import { printable } from "@patina/base";
 import { abbreviatedList, clusterFlag } from "@patina/health";
@@ -12,10 +12,10 @@ import { counted, renderTable } from "../../output.ts";
 export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const schemas = schemaLines(plan);
-  const restart = [...restartLines(plan, fleet), ...switchingLines(plan), ...evictionLines(plan)];
+  const switching = [...agentLines(plan, fleet), ...switchingLines(plan), ...evictionLines(plan)];
   if (checkpoint === null)
-    return ["discard the index, and build it from the regions", ...userTableLines(plan), ...restart, ...schemas];
-  const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...restart];
+    return ["discard the index, and build it from the regions", ...userTableLines(plan), ...switching, ...schemas];
+  const lines = [`reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`, ...switching];
   if (running.length > 0) lines.push(revertedText(changed, isCopy));
   lines.push(...leaseLines(plan), `restore ${rowsText(rows)}`);
   if (damaged.length > 0) lines.push(`give up ${counted(damaged.length, "damaged checkpoint")}`);
@@ -23,14 +23,14 @@ export function planLines(plan: RestorePlan, fleet: Fleet, isCopy: boolean): str
 }
 
 /** Unreachable agents may be running if the command uses a tunnel, or if their checkpoints are recent. */
-function restartLines({ cluster, running, mayBeRunning }: RestorePlan, fleet: Fleet): string[] {
+function agentLines({ cluster, running, mayBeRunning }: RestorePlan, fleet: Fleet): string[] {
   const lines: string[] = [];
-  if (running.length > 0) lines.push(`restart its ${counted(running.length, "running agent")}`);
+  if (running.length > 0) lines.push(`switch its ${counted(running.length, "running agent")} to the restored data`);
   const unreachable = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
   const isThroughTunnel = entryAgentOf(fleet) !== undefined;
   if (unreachable.length > 0 && isThroughTunnel)
     lines.push(
-      `restart ${counted(unreachable.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
+      `switch ${counted(unreachable.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
     );
   if (mayBeRunning !== undefined)
     lines.push(
@@ -104,13 +104,13 @@ function leaseLines({ leased }: RestorePlan): string[] {
   const changed = `${counted(total, "changed row")} (${abbreviatedList(named, counts.length)})`;
   const lines: string[] = [];
   if (leased.isKept) lines.push(`keep leased rows as they are now${total > 0 ? `, which exempts ${changed}` : ""}`);
-  else if (total > 0)
+  else
     lines.push(
-      `warning: leases cover ${changed}. Dead machines may return, and running machines may disappear. Add --keep-leased unless these rows are the bad data`,
+      `warning: revert leased rows too${total > 0 ? `, which affects ${changed}` : ""}. Dead machines may return as passing, and running machines may disappear, until their registrars and schedulers write them again`,
     );
   if (leased.unreverted !== undefined)
     lines.push(
-      `warning: the previous restore reverts leased rows. These agents have yet to apply it, and keep their rows only if this restore commits before their turn: ${leased.unreverted}`,
+      `warning: the previous restore reverts leased rows. These agents have yet to apply it, and keep their rows only if this restore commits before they switch: ${leased.unreverted}`,
     );
   if (leased.outdated !== undefined)
     lines.push(`warning: these agents have missed a restore, so their leased rows are not kept: ${leased.outdated}`);
@@ -192,7 +192,8 @@ function keptText({ ownTables }: RestorePlan): string {
 
 /** Describes the other checkpoints that were merged into the restore, and newer ones that were skipped as damaged. */
 function remarks({ cluster, merged, damaged, takenAt, leased }: RestoredCluster): string {
-  let text = leased?.isKept === true ? "leased rows are kept, even if they are counted as changed\n" : "";
+  const exemptsRows = leased?.isKept === true && Object.keys(leased.rows).length + leased.unread.length > 0;
+  let text = exemptsRows ? "leased rows are kept, even if they are counted as changed\n" : "";
   for (const id of merged)
     text += `merged with ${id}, which has further writes; those writes are kept, even if their rows are counted as changed\n`;
   const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");

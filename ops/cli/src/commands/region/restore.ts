@@ -15,6 +15,7 @@ import {
   restoreCluster,
   type RestoreCluster,
   type RestoredCluster,
+  withSwitchedAgents,
 } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { pc } from "../../colours.ts";
@@ -86,14 +87,14 @@ export async function rollback(cluster: string, options: RollbackFlags): Promise
 }
 
 /**
- * The global index rejects a region that has started over with a lower generation than it had before. This restarts the
- * region from a fresh checkpoint as a new generation. The plan comes first, so that a dry run takes no checkpoint.
+ * The global index rejects a region that has started over with a lower generation than it had before. This switches the
+ * region to a fresh checkpoint as a new generation. The plan comes first, so that a dry run takes no checkpoint.
  */
 export async function readmit(region: string, options: RunFlags): Promise<void> {
   agentsOf(await loadFleet(options), region); // Throws if the region is unknown.
   const plan = [
-    `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
-    "set aside any writes made between the checkpoint and the restart",
+    `take a checkpoint of ${region}, and switch all its agents to it as a new generation`,
+    "set aside any writes made between the checkpoint and the switch",
   ];
   if (!(await confirmOrReportDryRun(options, plan))) return;
   const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
@@ -157,7 +158,7 @@ async function runRestore(
   const result = await procedure({
     fleet,
     cluster,
-    keepsLeased: options.keepLeased === true,
+    keepsLeased: options.keepLeased,
     isDryRun: dryRun === true,
     isAtOnce: options.atOnce,
     isForced: options.force,
@@ -200,12 +201,12 @@ async function reportDisagreements(
       "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
   // The global index may still list apps that the restored region no longer has.
-  if (result.started) await warnOfStaleIndexApps(fleet, cluster, options);
+  if (result.started) await warnOfStaleIndexApps(withSwitchedAgents(fleet, cluster, result.agents), cluster, options);
 }
 
 /** The stage is `opening` while the new generation is being committed, and `open` once that has succeeded. */
 function interruptedText(cluster: string, stage: "opening" | "open", generation: number): string {
-  const then = `The agents of ${cluster} restart from it within a minute, and put later writes aside.`;
+  const then = `The agents of ${cluster} switch to it within a minute, and put later writes aside.`;
   return stage === "opening"
     ? `Generation ${generation} may have started. Check with \`patina status\`. If it has: ${then}`
     : `Generation ${generation} has started, which cannot be reverted. ${then} Run the command again to wait for them.`;

@@ -55,6 +55,7 @@ export function Preview(props: {
       </div>
       <p class="note">
         {isDown && "Restore a region only if its data is lost: after a network partition, it recovers by itself. "}
+        {!isDown && "A rollback keeps leased machines as they are, although their rows are counted here. "}
         This page changes nothing. Add <code>--dry-run</code> to see the plan first.
       </p>
     </Panel>

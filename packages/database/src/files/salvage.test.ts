@@ -5,13 +5,14 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hlcFromMs, type SqlValue } from "@patina/base";
+import { parseHoldings, hlcFromMs, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { ReplicatedDatabase } from "../replicated-database.ts";
 import { encodeBody } from "../rows/body-codec.ts";
 import { encodeKey } from "../rows/row-codec.ts";
-import { countRowsSinceCheckpoint, salvage, type SalvagedRow } from "./salvage.ts";
+import { countRowsSinceCheckpoint } from "./count-rows.ts";
+import { salvage, type SalvagedRow } from "./salvage.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-salvage-"));
 afterAll(() => rmSync(dir, { recursive: true }));
@@ -42,6 +43,24 @@ test("ignores the incomplete file of a killed attempt", () => {
   const lines = readFileSync(target, "utf8").trimEnd().split("\n");
   expect(lines.map((line) => (JSON.parse(line) as SalvagedRow).table)).toEqual(Array<string>(100).fill("t"));
   expect(readdirSync(dir).filter((name) => name.endsWith(".part"))).toEqual([]);
+});
+
+test("the count agrees with the saved rows, also if the checkpoint has gaps", () => {
+  const path = join(dir, "counted.db");
+  const database = open(path);
+  const write = (ids: string, deleted = false) => {
+    const rows = ids.split("").map((id) => ({ table: "t", values: { id }, deleted }));
+    database.commit([{ kind: "rows", rows }], 1_790_000_000_000);
+  };
+  for (const ids of ["abc", "de", "fg", "hi"]) write(ids);
+  write("ad", true);
+  const { origin } = database;
+  database.close();
+  for (const [held, rows] of Object.entries({ "1": 7, "1-2,4": 4, "1-4": 2, "1-5": 0 })) {
+    const since = parseHoldings({ [origin]: held });
+    expect(countRowsSinceCheckpoint(path, since), held).toEqual(rows === 0 ? {} : { t: rows });
+    expect(salvage(path, since, `${path}.ndjson`), held).toBe(rows);
+  }
 });
 
 function salvageDamaged(path: string): { ids: unknown[]; skipped: number } {

@@ -63,15 +63,6 @@ export function salvage(path: string, since: Holdings, toPath: string, options: 
   return rows;
 }
 
-/** Returns a count for each table. It blocks, so run it in a worker thread. */
-export function countRowsSinceCheckpoint(path: string, since: Holdings): Record<string, number> {
-  const counts: Record<string, number> = {};
-  forEachLostBatch(path, since, (lines) => {
-    for (const { table } of lines) counts[table] = (counts[table] ?? 0) + 1;
-  });
-  return counts;
-}
-
 /** Writes the lost rows and deletions to `file`, closes it, and returns their number. */
 function writeLostRowsAndClose(path: string, since: Holdings, file: number, options: SalvageOptions): number {
   const { restored, except = [], only = () => true, onUnreadable = throwUnlessMalformed } = options;

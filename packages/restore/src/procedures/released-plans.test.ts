@@ -50,7 +50,7 @@ test.each([
 
 const ROLLBACK = { reason: "rollback", mode: "rollback", cluster: "iad" } as const;
 
-test("a rollback of 0.6.0 resumes with its turns and its reverted leases", async () => {
+test("a rollback of 0.6.0 without a flag resumes with its turns and its reverted leases", async () => {
   expect(await resume("467b11b62", 3, ROLLBACK)).toMatchObject({
     switching: { nodes: ["b2f10bdd4eada0e5e860eeac86b3837e"], inTurns: true },
     leased: { isKept: false, rows: { "iad-1/mine": 1 }, unread: [] },

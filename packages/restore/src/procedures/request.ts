@@ -48,7 +48,11 @@ export interface RestoreCluster {
 }
 
 /** The default is to keep them wherever there can be any. A `restore` finds no data, and the global tier has no leases. */
-export function keepsLeasedRows({ keepsLeased, cluster, mode }: RestoreCluster): boolean {
+export function keepsLeasedRows({
+  keepsLeased,
+  cluster,
+  mode,
+}: Pick<RestoreCluster, "keepsLeased" | "cluster" | "mode">): boolean {
   return keepsLeased ?? (cluster !== GLOBAL_CLUSTER && mode !== "restore");
 }
 

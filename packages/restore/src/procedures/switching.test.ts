@@ -1,27 +1,26 @@
-/** A plan warns of an outage exactly when turns cannot prevent one. */
+/** A plan mentions turns and outages only for agents that have to restart. */
 import { expect, test } from "vitest";
 import { needsForce } from "./agent-checks.ts";
 import { switchingLines } from "./switching.ts";
 
-function warningsFor(size: number, more: { inTurns?: boolean; older?: string; unsettled?: string } = {}): string {
+/** `older` of the agents run 0.7.0. */
+function linesFor(size: number, older: number, more: { inTurns?: boolean; unsettled?: string } = {}): string {
   const nodes = Array.from({ length: size }, (_, index) => `n${index}`);
-  const lines = switchingLines({ switching: { nodes, inTurns: true, ...more } });
-  return lines.filter((line) => line.startsWith("warning")).join("\n");
+  const restarting = older === 0 ? undefined : { agents: "iad-2", count: older };
+  return switchingLines({ switching: { nodes, inTurns: true, restarting, ...more } }).join("\n");
 }
 
-test("two to four agents need no warning", () => {
-  expect([2, 3, 4].map((size) => warningsFor(size))).toEqual(["", "", ""]);
+test("agents that switch in place need no remark, however many there are", () => {
+  expect([1, 3, 9].map((size) => linesFor(size, 0))).toEqual(["", "", ""]);
+  expect(linesFor(3, 0, { inTurns: false })).toMatch(/^warning: with --at-once, each agent refuses writes[^\n]*$/);
 });
 
-test("an agent with an unfinished restore is named", () => {
-  expect(warningsFor(3, { unsettled: "iad-2" })).toContain("previous restore: iad-2");
-});
-
-test("a lone agent, a large or mixed cluster, and --at-once each get one", () => {
-  expect(warningsFor(1)).toContain("the only running agent");
-  expect(warningsFor(9)).toContain("up to 3 agents restart together");
-  expect(warningsFor(3, { older: "iad-2" })).toContain("iad-2");
-  expect(warningsFor(3, { inTurns: false })).toContain("all agents restart at once");
+test("agents of 0.7.0 are named, and warned of if turns cannot prevent an outage", () => {
+  expect(linesFor(9, 1)).toMatch(/^restart the agents of 0.7.0 in turns.*: iad-2$/);
+  expect(linesFor(1, 1)).toContain("the only running agent");
+  expect(linesFor(9, 9)).toContain("up to 3 agents restart together");
+  expect(linesFor(3, 3, { inTurns: false })).toMatch(/^warning: the agents of 0.7.0 restart at once/);
+  expect(linesFor(3, 1, { unsettled: "iad-2" })).toContain("previous restore: iad-2");
 });
 
 test.each([

@@ -78,7 +78,19 @@ describe("a scheduler's lease", needsAll(needsRelease(LAST_RELEASE), needsRealNe
     b.close();
     const a = await holdLease(clientAt(own), "a");
     await putMachines(own, ["later"], "other");
-    await outputOf(fleet.patina("region", "restore", "--region", "iad", "--from", "latest", "--replace", "--yes"));
+    await outputOf(
+      fleet.patina(
+        "region",
+        "restore",
+        "--region",
+        "iad",
+        "--from",
+        "latest",
+        "--replace",
+        "--no-keep-leased",
+        "--yes",
+      ),
+    );
     await expect.poll(async () => machineIds(own), SOON).not.toContain("later");
     await expectEverywhere([A]);
     a.close();

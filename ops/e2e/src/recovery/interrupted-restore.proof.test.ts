@@ -31,14 +31,15 @@ test("a restore that is killed at each step is finished by the same command, in 
   await untilCheckpointed(first);
   const env = { ...fleet.env, TMPDIR: join(fleet.dir, "tmp") };
   mkdirSync(env.TMPDIR);
-  for (const step of ["asking the agents", "building and checking", '"phase":"prepare"']) await killAt(step, env);
+  for (const step of ["asking the agents", "building and checking", "iad prepare"]) await killAt(step, env);
   expect(await generationAt(first)).toBe(1);
   await expectRows(fleet, "iad");
   for (const step of [
     "storing it",
+    "are preparing the new database",
     "opening generation",
     "telling the agents",
-    "is restarting",
+    "is ready",
     "waiting for the routers",
   ])
     await killAt(step, env);
@@ -75,7 +76,7 @@ async function prepareRollback(): Promise<Rollback> {
   const generation = (await generationAt(first)) + 1;
   await replaceLeasedMachines(generation);
   fleet.machines.die(await fleet.machines.spread("reverted", fleet.workers.length, fleet.workers));
-  const args = ["region", "rollback", "--region", "iad", "--to", id, "--keep-leased", "--yes"];
+  const args = ["region", "rollback", "--region", "iad", "--to", id, "--yes"];
   return { args, generation, sinceMs: fleet.nowMs() };
 }
 
@@ -155,15 +156,12 @@ describe("a rollback in turns ends in one generation with the right rows", () =>
     };
   });
 
-  test.each(["has found generation", "is waiting for its turn", "is waiting for the other agents"])(
-    "if the command dies once an agent %s",
-    async (step) => {
-      const rollback = await prepareRollback();
-      await killAt(step, fleet.env, rollback.args);
-      await expectRolledBack(rollback);
-      expect(await outputOf(fleet.patina(...rollback.args))).toContain(`already in generation ${rollback.generation}`);
-    },
-  );
+  test.each(["telling the agents", "is ready"])("if the command dies once it says: %s", async (step) => {
+    const rollback = await prepareRollback();
+    await killAt(step, fleet.env, rollback.args);
+    await expectRolledBack(rollback);
+    expect(await outputOf(fleet.patina(...rollback.args))).toContain(`already in generation ${rollback.generation}`);
+  });
 
   test.each(AGENT_KILLS)("if agent %i crashes while %s", async (turn, _, reach) => {
     const rollback = await prepareRollback();

@@ -1,4 +1,4 @@
-/** Rollbacks of a region in which schedulers hold leases, with and without `--keep-leased`. */
+/** Rollbacks of a region in which schedulers hold leases, whose rows are kept or reverted. */
 import { EXIT } from "@patina/base";
 import { holdLease } from "@patina/client";
 import { buildRelease, type Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, runPatina } from "@patina/testkit";
@@ -36,7 +36,7 @@ test("--keep-leased is refused where it would have no effect", async () => {
   expect([global.status, global.stderr]).toEqual([EXIT.usage, expect.stringContaining("has no leases")]);
 });
 
-test("by default, the example repairs its rows, and other holders are named until a replay", async () => {
+test("with --no-keep-leased, the example repairs its rows, and other holders are named until a replay", async () => {
   const restores: number[] = [];
   const lease = await holdLease(clientAt(second), "mine", { onRestore: (it) => restores.push(it) });
   onTestFinished(() => lease.close());
@@ -53,8 +53,10 @@ test("by default, the example repairs its rows, and other holders are named unti
   await fleet.untilEqual("iad");
   const running = await machineIds(first);
 
-  const { status, stderr } = await inRegion("region", "rollback", "--to", checkpoint);
-  expect(stderr).toContain("leases cover 6 changed rows (4 of iad-1/web-scheduler, 2 of iad-2/mine)");
+  const { status, stderr } = await inRegion("region", "rollback", "--to", checkpoint, "--no-keep-leased");
+  expect(stderr).toContain(
+    "affects 6 changed rows (4 of iad-1/web-scheduler, 2 of iad-2/mine). Dead machines may return",
+  );
   expect(status).toBe(0);
   await expectPassing(second, running.with(2, "iad-2/mine/dead"));
   await expect.poll(() => restores, SOON).toEqual([2]);
@@ -71,7 +73,7 @@ test("by default, the example repairs its rows, and other holders are named unti
   await scheduler.stop("SIGINT");
 });
 
-test("--keep-leased keeps the rows of a running agent, and of one that returns later", async () => {
+test("by default, a rollback keeps the leased rows of a running agent, and of one that returns later", async () => {
   for (const host of [first, second]) {
     const lease = await holdLease(clientAt(host), "mine");
     onTestFinished(() => lease.close());
@@ -81,7 +83,7 @@ test("--keep-leased keeps the rows of a running agent, and of one that returns l
   for (const host of [first, second]) await runOnly(host, "running");
   await putMachines(first, ["bad"]);
   await second.kill();
-  const { status, stderr } = await inRegion("region", "rollback", "--to", checkpoint, "--keep-leased");
+  const { status, stderr } = await inRegion("region", "rollback", "--to", checkpoint);
   expect([status, stderr]).toEqual([0, expect.stringContaining("exempts 2 changed rows (2 of iad-1/mine)")]);
   expect(await machineIds(first)).toEqual(["iad-1/mine/running", "iad-2/mine/dead"]);
   const generation = await generationAt(first);
@@ -96,7 +98,7 @@ test("--keep-leased keeps the rows of a running agent, and of one that returns l
   await fleet.untilEqual("iad");
   for (const host of [first, second, fleet.host("global-1")]) await expectPassing(host, running);
 
-  await outputOf(inRegion("region", "restore", "--from", checkpoint, "--replace", "--keep-leased"));
+  await outputOf(inRegion("region", "restore", "--from", checkpoint, "--replace"));
   await fleet.untilEqual("iad");
   await expectPassing(first, running);
 });

@@ -1,31 +1,19 @@
 /** A second restore commits while the first command is still waiting. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { EXIT } from "@patina/base";
 import { holdLease } from "@patina/client";
 import { API } from "@patina/contract";
-import {
-  buildRelease,
-  type Fleet,
-  type Host,
-  LAST_RELEASE,
-  needsRelease,
-  outputOf,
-  PATINA,
-  until,
-} from "@patina/testkit";
+import { buildRelease, type Fleet, LAST_RELEASE, needsRelease, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.ts";
-import { generationAt, workerInTurn } from "../testing/restores.ts";
+import { generationAt } from "../testing/restores.ts";
 import { clientAt, putMachines } from "../testing/schedulers.ts";
+import { runSuspended, type Step } from "../testing/suspended-command.ts";
 import { checkpointOf } from "../testing/undoing.ts";
 import { machineIds } from "../testing/workers.ts";
 
-const PATIENT = { timeout: 120_000 };
-
 let fleet: Fleet;
 
-describe("a second rollback during the turns", () => {
+describe("a second rollback, while the first command waits for a dead host", () => {
   beforeAll(async () => {
     fleet = await startQuietFleet({ iad: 3 });
   });
@@ -40,13 +28,12 @@ describe("a second rollback during the turns", () => {
   }
 
   /**
-   * Overtakes a rollback with these flags while the first worker has switched, the second is down in its turn, and the
-   * last is waiting. Returns the second command's plan, and each worker's machine in the order of the turns.
+   * Overtakes a rollback with these flags, through which the second worker has been down. Returns the second command's
+   * plan, and each worker's machine.
    */
-  async function overtake(...flags: string[]): Promise<{ plan: string; machines: string[]; last: Host }> {
-    const line = [await workerInTurn(fleet, 0), await workerInTurn(fleet, 1), await workerInTurn(fleet, 2)] as const;
-    const [first, second, last] = line;
-    for (const host of line) {
+  async function overtake(...flags: string[]): Promise<{ plan: string; machines: string[] }> {
+    const [first, second, last] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
+    for (const host of fleet.workers) {
       const lease = await holdLease(clientAt(host), "mine");
       onTestFinished(() => lease.close());
     }
@@ -56,40 +43,43 @@ describe("a second rollback during the turns", () => {
     await putMachines(last, ["bad"]);
     const generation = (await generationAt(first)) + 1;
 
-    const overtaken = fleet.patina(...rollback, ...flags);
-    await expect.poll(async () => (await last.client.call(API.getReadiness)).restore, PATIENT).toBe("waiting");
-    await second.kill();
-    await expect.poll(async () => generationAt(first), PATIENT).toBe(generation);
-    const { status, stderr: plan } = await fleet.patina(...rollback, "--keep-leased", "--reason", "second thoughts");
-    expect(status, plan).toBe(0);
+    let plan = "";
+    const rollBackAgain = async (): Promise<void> => {
+      const { status, stderr } = await fleet.patina(...rollback, "--reason", "second thoughts");
+      expect(status, stderr).toBe(0);
+      plan = stderr;
+    };
+    const { stdout, stderr, status } = await runSuspended(
+      fleet,
+      [...rollback, ...flags],
+      ["storing it", async () => second.kill()],
+      [`${last.name} is ready`, rollBackAgain],
+    );
     await second.start();
 
-    const { stdout, stderr, status: firstStatus } = await overtaken;
-    expect.soft([firstStatus, stdout]).toEqual([EXIT.conflict, ""]);
+    expect.soft([status, stdout]).toEqual([EXIT.conflict, ""]);
     expect.soft(stderr).toMatch(new RegExp(`overtaken.* generation ${generation + 1} .*second thoughts`));
     await fleet.untilEqual("iad");
     const ids = await machineIds(first);
     expect(ids).not.toContain("bad");
-    const machines = line.map(({ name }) => ids.flatMap((id) => id.split(`${name}/mine/`)[1] ?? []).join());
-    return { plan, machines, last };
+    const machines = fleet.workers.map(({ name }) => ids.flatMap((id) => id.split(`${name}/mine/`)[1] ?? []).join());
+    return { plan, machines };
   }
 
-  test("fails the first, and keeps the leased rows of a switched, a restarting and a waiting worker", async () => {
-    const { plan, machines, last } = await overtake("--keep-leased");
+  test("fails the first, and keeps the leased rows of a worker that has missed both", async () => {
+    const { plan, machines } = await overtake();
     expect(machines).toEqual(["running", "running", "running"]);
-    expect(plan).toContain(`2 of ${last.name}/mine`);
+    expect(plan).toContain("2 of iad-3/mine");
     expect(plan).not.toContain("reverts leased rows");
   });
 
-  test("keeps the leased rows that the first has yet to revert, and says which those are", async () => {
-    const { plan, machines, last } = await overtake();
-    expect(machines).toEqual(["dead", "dead", "running"]);
-    expect(plan).toMatch(new RegExp(`previous restore reverts leased rows.*: ${last.name}`));
+  test("does not bring back the leased rows that the first has reverted", async () => {
+    expect((await overtake("--no-keep-leased")).machines).toEqual(["dead", "dead", "dead"]);
   });
 
-  test("keeps the leased rows of a waiting worker of the last release", needsRelease(LAST_RELEASE), async () => {
-    await (await workerInTurn(fleet, 2)).downgrade(buildRelease(LAST_RELEASE));
-    expect((await overtake("--keep-leased")).machines).toEqual(["running", "running", "running"]);
+  test("keeps the leased rows of a worker of the last release", needsRelease(LAST_RELEASE), async () => {
+    await fleet.host("iad-3").downgrade(buildRelease(LAST_RELEASE));
+    expect((await overtake()).machines).toEqual(["running", "running", "running"]);
   });
 });
 
@@ -100,41 +90,30 @@ describe("a command that is overtaken", () => {
   });
   afterAll(async () => fleet.stop());
 
-  /** Suspends the command once it announces this step, and lets it continue after `meanwhile`. */
-  async function expectOvertaken(args: string[], step: string, meanwhile: () => Promise<unknown>): Promise<void> {
-    const child = spawn(process.execPath, [PATINA, ...args], { env: { ...process.env, ...fleet.env } });
-    onTestFinished(() => void child.kill("SIGKILL"));
-    const closed = once(child, "close");
-    let said = "";
-    await new Promise((resolve) => {
-      child.once("close", resolve).stderr.on("data", (text) => {
-        const wasSuspended = said.includes(step);
-        said += String(text);
-        if (!wasSuspended && said.includes(step)) resolve(child.kill("SIGSTOP"));
-      });
-    });
-    await meanwhile();
-    child.kill("SIGCONT");
-    expect([(await closed)[0], said]).toEqual([EXIT.conflict, expect.stringContaining("was overtaken")]);
+  async function expectOvertaken(args: string[], ...steps: Step[]): Promise<void> {
+    const { status, stderr } = await runSuspended(fleet, args, ...steps);
+    expect([status, stderr]).toEqual([EXIT.conflict, expect.stringContaining("was overtaken")]);
   }
 
   test("while it waits for the routers fails", async () => {
     const router = fleet.host("global-1");
     const restore = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
-    // A frozen router holds the command in that step.
-    const hasExited = (): boolean => fleet.host("iad-1").log().includes("has ended");
-    const freezing = until("the worker has exited", hasExited, PATIENT.timeout).then(() => router.freeze());
-    await expectOvertaken(restore, "waiting for the routers", async () => {
-      await freezing;
+    const overtake = async (): Promise<void> => {
       router.thaw();
       await outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", "latest"));
-    });
+    };
+    // A frozen router holds the command in that step.
+    await expectOvertaken(restore, ["storing it", async () => router.freeze()], ["waiting for the routers", overtake]);
   });
 
   test("while it rebuilds the global index fails", async () => {
     const { id } = await fleet.client("global-1").call(API.createCheckpoint);
-    await expectOvertaken(["region", "restore", "--global", "--from", "regions"], "telling the agents", async () =>
-      outputOf(fleet.patina("region", "restore", "--global", "--from", id, "--replace")),
+    await expectOvertaken(
+      ["region", "restore", "--global", "--from", "regions"],
+      [
+        "telling the agents",
+        async () => outputOf(fleet.patina("region", "restore", "--global", "--from", id, "--replace")),
+      ],
     );
   });
 });

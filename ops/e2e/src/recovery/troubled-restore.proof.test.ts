@@ -1,14 +1,16 @@
-/** What a restore command says and does if some hosts cannot take their turn. */
+/** What a restore command says and does if some hosts cannot switch. */
 import { once } from "node:events";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
+import { basename, dirname } from "node:path";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
-import { buildRelease, type CommandResult, type Fleet, LAST_RELEASE, needsRelease } from "@patina/testkit";
+import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.ts";
-import { breakConfig, expectFinding, generationAt, loseStore, machinesAt, workerInTurn } from "../testing/restores.ts";
+import { expectFinding, generationAt, loseStore, machinesAt } from "../testing/restores.ts";
 import { putMachines } from "../testing/schedulers.ts";
+import { runSuspended } from "../testing/suspended-command.ts";
 import { checkpointOf } from "../testing/undoing.ts";
 import { SOON } from "../testing/workers.ts";
 
@@ -20,6 +22,10 @@ beforeAll(async () => {
   checkpoint = await checkpointOf(fleet);
 });
 afterAll(async () => fleet.stop());
+
+function stagesAt({ nodeDir }: Host): string[] {
+  return readdirSync(dirname(nodeDir)).filter((name) => name.startsWith(`${basename(nodeDir)}.restor`));
+}
 
 async function rollBack(...flags: string[]): Promise<CommandResult> {
   return fleet.patina("region", "rollback", "--region", "iad", "--to", checkpoint, ...flags);
@@ -58,15 +64,18 @@ test("the plan names each host with its cause, and half of the hosts make the co
   expect(one.stderr).toContain("revert at least 1 row in machines");
   expect(one.stderr + one.stdout).not.toMatch(/too old|--force/);
 
-  const repairConfig = breakConfig(fleet.host("iad-2"));
+  const repairSecond = await loseStore(fleet.host("iad-2"));
   expect((await rollBack("--dry-run")).stdout).toContain("add --force");
   const { switching } = JSON.parse((await rollBack("--dry-run", "-o", "json")).stdout) as RestoredCluster;
   expect(switching?.unable?.map(({ agent }) => agent).toSorted()).toEqual(["iad-1", "iad-2"]);
   const refused = await rollBack();
+  expect(refused.stderr).toContain("iad-3 has prepared the new database");
+  expect((await rollBack("--at-once")).status).toBe(6);
   expect(refused.status).toBe(6);
-  expect(refused.stderr).toMatch(/2 of 3 running agents of iad cannot restore[^]*iad-2: .*misspelt/);
+  expect(refused.stderr).toMatch(/2 of 3 running agents of iad cannot restore[^]*iad-2: .*missing\.json/);
   expect(await fleet.client("iad-3").call(API.getPendingRestore)).toMatchObject({ pending: null });
-  repairConfig();
+  await expect.poll(() => stagesAt(fleet.host("iad-3")), SOON).toEqual([]);
+  await repairSecond();
   await repairStore();
 });
 
@@ -108,13 +117,12 @@ test("rows that a left-behind agent acknowledged outlast the dismissal of the ro
   await expect.poll(isReported, SOON).toBe(false);
 });
 
-test("a host that dies in its turn is named, and repeating the command reverts nothing", async () => {
-  const [first, last] = [await workerInTurn(fleet, 0), await workerInTurn(fleet, 2)];
+test("a host that dies after the plan is named, and repeating the command reverts nothing", async () => {
+  const [first, last] = [fleet.host("iad-1"), fleet.host("iad-3")];
   const generation = (await generationAt(last)) + 1;
-  const rollingBack = rollBack("-o", "json");
-  await first.ended();
-  await first.kill();
-  const { status, stdout, stderr } = await rollingBack;
+  const args = ["region", "rollback", "--region", "iad", "--to", checkpoint, "-o", "json"];
+  const { status, stdout, stderr } = await runSuspended(fleet, args, ["storing it", async () => first.kill()]);
+  expect(stderr).not.toMatch(/^\{/m);
   expect(status, stderr).toBe(4);
   expect(stderr).toContain(`${first.name} does not respond`);
   const result = JSON.parse(stdout) as RestoredCluster;

@@ -3,7 +3,7 @@
  * which provides the database and replication, with the schema of the global index. `GlobalTier` then adds everything
  * that is specific to a router.
  */
-import { checkedByFeatures, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
+import { checkFeatureFiles, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { INDEX_TABLES } from "@patina/router";
 import { globalConfigSchema } from "./config.ts";
 import * as features from "./features.ts";
@@ -12,10 +12,8 @@ import { SCHEMA_FILES } from "./tier.ts";
 
 await runProgram({
   argv: process.argv.slice(2),
-  start: async (configPath, onFatal) => {
-    const load = () => loadConfig(configPath, process.env, globalConfigSchema);
-    const loaded = load();
-    const reloadConfig = async () => checkedByFeatures(Object.values(features), load());
+  load: (configPath) => {
+    const loaded = loadConfig(configPath, process.env, globalConfigSchema);
     // By default, the API trusts the CAs of all regions that may publish to the index (`borders.authorities`).
     const { authorities = loaded.borders.authorities } = loaded.api;
     const config = { ...loaded, api: { ...loaded.api, authorities } };
@@ -23,7 +21,11 @@ await runProgram({
     // `derivedTables` keeps clients from writing to the index with SQL.
     const tier = { role: "global", schemaSql, derivedTables: INDEX_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
-    const daemon = await Daemon.start({ config, reloadConfig, tier, version: releaseVersion(), onFatal, notifySocket });
-    return GlobalTier.start(daemon, config);
+    const checkFiles = async () => checkFeatureFiles(Object.values(features), config);
+    const options = { config, checkFiles, tier, version: releaseVersion(), notifySocket };
+    return {
+      nodeDir: config.node_dir,
+      start: async (hosting) => GlobalTier.start(await Daemon.start({ ...options, ...hosting }), config),
+    };
   },
 });

@@ -3,7 +3,15 @@
  * provides the database and replication, and adds the regional components. It then serves the API, and finally starts
  * publishing the region's apps to the routers.
  */
-import { checkedByFeatures, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
+import {
+  checkFeatureFiles,
+  Daemon,
+  type Hosting,
+  loadConfig,
+  readSchema,
+  releaseVersion,
+  runProgram,
+} from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { everySeconds, type Stop } from "@patina/system";
 import { PeerFinder } from "./routers/region-finder.ts";
@@ -26,6 +34,11 @@ import { workerState } from "./workers/state-responses.ts";
 
 type Config = ReturnType<typeof regionalConfigSchema.parse>;
 
+interface Release {
+  readonly version: string;
+  readonly schemaSql: string;
+}
+
 interface Components {
   /** Asks the routers about agents of this region that gossip cannot see, for example across a partition. */
   readonly peerFinder: PeerFinder;
@@ -37,29 +50,30 @@ interface Components {
 
 await runProgram({
   argv: process.argv.slice(2),
-  start: async (configPath, onFatal) => {
-    const load = (): Config => loadConfig(configPath, process.env, regionalConfigSchema);
-    const config = load();
-    const reloadConfig = async () => checkedByFeatures(Object.values(features), load());
-    const routers = new Routers(config.global.apis, config.global.standalone);
-    const tier = tierOf(config, routers);
-    const { NOTIFY_SOCKET: notifySocket } = process.env;
-    const daemon = await Daemon.start({ config, reloadConfig, tier, version: releaseVersion(), onFatal, notifySocket });
+  load: (configPath) => {
+    const config = loadConfig(configPath, process.env, regionalConfigSchema);
+    // An upgrade may replace the package's files while this process runs.
+    const release = { version: releaseVersion(), schemaSql: builtInSchema(config.machine_owners) };
+    return { nodeDir: config.node_dir, start: async (hosting) => startAgent(config, release, hosting) };
+  },
+});
+
+async function startAgent(config: Config, { version, schemaSql }: Release, hosting: Hosting) {
+  const routers = new Routers(config.global.apis, config.global.standalone);
+  const tier = { ...tierOf(config, routers), schemaSql };
+  const checkFiles = async () => checkFeatureFiles(Object.values(features), config);
+  const { NOTIFY_SOCKET: notifySocket } = process.env;
+  const daemon = await Daemon.start({ ...hosting, config, checkFiles, tier, version, notifySocket });
+  let stopTicking: Stop | undefined;
+  try {
     const components = createComponents(config, daemon, routers);
     const { peerFinder, publisher, workerTracking } = components;
-    let stopTicking: Stop | undefined;
-    try {
-      const { context, handlers } = createApi(config, daemon, routers, components);
-      workerTracking.start();
-      stopTicking = everySeconds(1, () => workerTracking.tick());
-      recordWorkerOutages(daemon, workerTracking);
-      await peerFinder.start();
-      await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
-    } catch (thrown) {
-      stopTicking?.();
-      await daemon.stop();
-      throw thrown;
-    }
+    const { context, handlers } = createApi(config, daemon, routers, components);
+    workerTracking.start();
+    stopTicking = everySeconds(1, () => workerTracking.tick());
+    recordWorkerOutages(daemon, workerTracking);
+    await peerFinder.start();
+    await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     routers.start(daemon);
     publisher.start(config.endpoints.address_column);
     return {
@@ -69,15 +83,18 @@ await runProgram({
         await daemon.stop();
       },
     };
-  },
-});
+  } catch (thrown) {
+    stopTicking?.();
+    await daemon.stop();
+    throw thrown;
+  }
+}
 
 /** Returns the settings that make the generic daemon a regional agent. */
 function tierOf(config: Config, routers: Routers) {
   return {
     role: "regional",
     addressColumn: config.endpoints.address_column,
-    schemaSql: builtInSchema(config.machine_owners),
     // To spread the load, the routers are shuffled by a key. The region's name gives all its agents the same order.
     globalApis: () => routers.urlsInOrderFor(config.cluster.name),
     isStandalone: () => routers.isStandalone,

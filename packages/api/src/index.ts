@@ -64,6 +64,7 @@ export type {
   CheckpointsPort,
   CheckpointStorePort,
   FleetPort,
+  GenerationsPort,
   IntegrityPort,
   OwnersPort,
   Readiness,

@@ -220,13 +220,13 @@ export interface AttachOptions {
 
 /** Detects restores of the cluster. Each restore starts a new, numbered _generation_. */
 export interface GenerationsPort {
-  /**
-   * Returns the newest generation in the object store. If the agent belongs to an older one, its process exits, and its
-   * next start restores the new generation's checkpoint.
-   */
+  /** Returns the newest generation in the object store. If the agent belongs to an older one, it begins to switch. */
   check(): Promise<number>;
-  /** Returns the restore that this agent has not applied yet, if any. Unlike `check`, it never makes the agent exit. */
+  /** Returns the restore that this agent has not applied yet, if any. Unlike `check`, it begins no switch. */
   pending(): Promise<Answer<Api["getPendingRestore"]>["pending"]>;
+  readonly stage: (plan: Body<Api["stageRestore"]>) => Promise<Answer<Api["stageRestore"]>>;
+  /** Returns whether there was such a stage. */
+  readonly discardStage: (checkpoint: string) => boolean;
 }
 
 export interface CheckpointsPort {

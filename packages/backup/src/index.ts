@@ -4,41 +4,15 @@
  * packages/restore.
  *
  *   service.ts     connects the parts for one agent
- *   turns/         decides when each running agent switches to restored data
  *   taking/        writes full checkpoints (bases) and incremental ones (deltas)
  *   schedule/      decides when checkpoints are taken, tested, replaced and pruned
  *   drill/         runs test restores
- *   restoring/     starts an agent from a checkpoint
+ *   restoring/     replaces an agent's data with a checkpoint
  *   lost-writes/   detects writes that the backup has and the running agents lack
  *   store/         opens the agent's object store, and follows a move to another one
  *   rewrite/       applies the row changes that an operator's undo sends to this agent
  *   salvage/       saves and lists the rows that a restore has replaced
  */
-export {
-  advanceDeparture,
-  type Departure,
-  type DepartureFacts,
-  hasResumed,
-  havePeersLostRestore,
-  isLastServer,
-  isOutOfLine,
-  isOwnTurn,
-  type Obstacle,
-  retryPauseMs,
-} from "./turns/departure.ts";
-export { judgeHearsay } from "./turns/hearsay.ts";
-export {
-  isOverdue,
-  type PeerProgress,
-  type Place,
-  placeOf,
-  sighted,
-  type Sighting,
-  type Sightings,
-  stands,
-  TURN_LIMITS,
-} from "./turns/line.ts";
-export { advanceSettling, beginSettling, canCombine, type Outstanding, type Settling } from "./turns/settling.ts";
 export { Checkpoints } from "./checkpoints.ts";
 export { checkpointConfigSchema } from "./config.ts";
 export { removeLeftovers } from "./drill/drill-runner.ts";
@@ -47,10 +21,12 @@ export { futureStampsFault } from "./future-stamps.ts";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.ts";
 export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.ts";
 export { GenerationWatch } from "./restoring/generation-watch.ts";
-export type { PendingSwitch } from "./restoring/pending-switch.ts";
 export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.ts";
 export { prepareDataDir } from "./restoring/prepare-data-dir.ts";
-export { quarantineName, rebuildDataDir } from "./restoring/rebuild-data-dir.ts";
+export { rebuildDataDir } from "./restoring/rebuild-data-dir.ts";
+export { assertDataDirReplaceable } from "./restoring/replaceable.ts";
+export { type Adopted, adoptStage, quarantineName, type Stage } from "./restoring/stage.ts";
+export type { Say } from "./restoring/start-options.ts";
 export {
   type RestoreState,
   timestampFloorOf,
@@ -59,7 +35,13 @@ export {
   withTemporaryRestore,
 } from "./restoring/restore-chains.ts";
 export { STORE_CHECK_WITHIN_MS } from "./restoring/restore-obstacles.ts";
-export { isAnyRunning, remedyForLoss } from "./restoring/restore-generation.ts";
+export {
+  isAnyRunning,
+  type PlannedRestore,
+  remedyForLoss,
+  stageGeneration,
+  stagePlannedRestore,
+} from "./restoring/restore-generation.ts";
 export {
   isFutureTimestamp,
   revocationTimesByNode,

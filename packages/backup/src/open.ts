@@ -3,7 +3,6 @@
  * directory is opened, and restores it from a checkpoint if it is empty or was rolled back. `startCheckpoints` runs
  * afterwards, and starts the service that takes and tests checkpoints.
  */
-import type { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import { type DataDir, noteWait, type Wait } from "@patina/data-dir";
 import type { Credentials } from "@patina/security";
@@ -13,12 +12,10 @@ import type { Logger } from "@patina/telemetry";
 import { ownershipEvidenceOf } from "./claimant.ts";
 import type { RunningAgent } from "./running-agent.ts";
 import type { RecoveryConfig } from "./config.ts";
-import type { LoadNextConfig } from "./restoring/next-start.ts";
 import type { StartOptions } from "./restoring/start-options.ts";
-import type { Restored } from "./restoring/restore-event.ts";
 import { prepareOrWait } from "./restoring/wait-for-restorable.ts";
 import { CheckpointService } from "./service.ts";
-import type { StoreAtStart } from "./service-options.ts";
+import type { CheckpointServiceOptions, StoreAtStart } from "./service-options.ts";
 import { openStore } from "./store/open-store.ts";
 import type { StoreLocation } from "./store/store-setting.ts";
 
@@ -35,9 +32,8 @@ const AGENT_TOLERANCE = {
 } as const;
 
 /**
- * Restores the data directory if necessary, and in that case may wait indefinitely for the store. Returns what was
- * restored, any problems with the store, and the agent's generation, a number that rises each time an operator restores
- * the cluster.
+ * Restores the data directory if necessary, and in that case may wait indefinitely for the store. Returns any
+ * problems with the store, and the agent's generation, a number that rises each time an operator restores the cluster.
  */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
@@ -46,9 +42,10 @@ export async function restoreIfNecessary(
   {
     location,
     ...startOptions
-  }: Pick<StartOptions, "databasePath" | "generationAtSeeds"> & { readonly location: StoreLocation | undefined },
-): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
-  let restored: Restored | undefined;
+  }: Pick<StartOptions, "databasePath" | "generationAtSeeds" | "onAdopted"> & {
+    readonly location: StoreLocation | undefined;
+  },
+): Promise<StoreAtStart & { generation: number }> {
   let damageAtStart: string | undefined; // Set if a checkpoint turns out to be damaged.
   let whyUnread: string | undefined; // Set if the agent starts without having been able to read the store.
   const waitNote = waitNoteFor(config.node_dir);
@@ -65,7 +62,6 @@ export async function restoreIfNecessary(
     lookWithinMs: STORE_TIMEOUT_MS,
     onWaiting: waitNote.write,
     onProgress: waitNote.clear,
-    onRestored: (from) => (restored = from),
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
     onDamaged: (reason) => {
@@ -73,7 +69,7 @@ export async function restoreIfNecessary(
       log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
   }).finally(waitNote.clear);
-  return { generation, damageAtStart, whyUnread, restored };
+  return { generation, damageAtStart, whyUnread };
 }
 
 /** Returns functions that write and clear the local note which says why the agent cannot start yet. */
@@ -93,24 +89,23 @@ function waitNoteFor(nodeDir: string): { write: (wait: Wait) => void; clear: () 
 
 /** Starts and returns the checkpoint service. Returns undefined if no object store is configured. */
 export function startCheckpoints(
-  parts: StoreAtStart & {
-    readonly config: RecoveryConfig;
-    readonly objects: ObjectStore | undefined;
-    /**
-     * The current URL and key file of the store `objects`. They change when the fleet moves to another store, and
-     * default to the configured values.
-     */
-    readonly location?: StoreLocation | undefined;
-    /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
-    readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
-    readonly loadNextConfig: LoadNextConfig;
-    readonly database: ReplicatedDatabase;
-    readonly driver: RunningAgent;
-    readonly dataDir: DataDir;
-    readonly version: string;
-    readonly log: Logger;
-    readonly onFatal: (error: AppError) => void;
-  },
+  parts: StoreAtStart &
+    Pick<CheckpointServiceOptions, "assertCouldReopen" | "onRestore"> & {
+      readonly config: RecoveryConfig;
+      readonly objects: ObjectStore | undefined;
+      /**
+       * The current URL and key file of the store `objects`. They change when the fleet moves to another store, and
+       * default to the configured values.
+       */
+      readonly location?: StoreLocation | undefined;
+      /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
+      readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
+      readonly database: ReplicatedDatabase;
+      readonly driver: RunningAgent;
+      readonly dataDir: DataDir;
+      readonly version: string;
+      readonly log: Logger;
+    },
 ): CheckpointService | undefined {
   const { config, objects, dataDir, watch, ...rest } = parts;
   if (objects === undefined || config.checkpoint === undefined) return undefined;

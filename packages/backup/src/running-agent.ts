@@ -5,11 +5,9 @@
 import type { AgentEvent } from "@patina/replication";
 import type { ReplicaState, Write, WriteOutcome } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { PendingSwitch } from "./restoring/pending-switch.ts";
 
 export interface RunningAgent {
   readonly replica: ReplicaState;
-  readonly turns: { awaitTurn(pending: PendingSwitch): Promise<boolean> };
   members(): readonly Member[];
   write(write: Write): Promise<WriteOutcome>;
   onEvent(listener: (event: AgentEvent) => void): void;

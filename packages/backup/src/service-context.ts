@@ -3,7 +3,6 @@ import { guardWrites } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { readNewestStored } from "./backlog.ts";
-import { assertCouldStart } from "./restoring/next-start.ts";
 import type { UpkeepOptions } from "./schedule/upkeep-options.ts";
 import type { CheckpointServiceOptions } from "./service-options.ts";
 import { CheckpointStatus } from "./status.ts";
@@ -19,8 +18,6 @@ export interface BackupContext {
   readonly ownership: StoreOwnership;
   readonly clock: StoreClock;
   readonly status: CheckpointStatus;
-  /** Throws the cause if the agent's next start is certain to fail for a reason on this host. */
-  readonly assertCouldStart: () => Promise<void>;
   /** Logs a failure to read or write the store's records of the fleet's CAs and revoked hosts. */
   readonly onFleetRecordFailed: (err: unknown) => void;
 }
@@ -53,7 +50,6 @@ export function createContext(options: CheckpointServiceOptions, livePeers: () =
     ownership,
     clock,
     status,
-    assertCouldStart: async () => assertCouldStart(options.loadNextConfig),
     onFleetRecordFailed,
   };
 }

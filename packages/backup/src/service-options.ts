@@ -2,11 +2,9 @@
  * What an agent supplies to `CheckpointService`, which runs its backup. A base is a full checkpoint, and `driver` is
  * the running agent itself.
  */
-import type { AppError } from "@patina/base";
-import type { Claimant, ObjectStore, RetentionName } from "@patina/checkpoint";
+import type { Claimant, CurrentGeneration, ObjectStore, RetentionName } from "@patina/checkpoint";
 import type { ReplicatedDatabase } from "@patina/database";
 import type { Logger } from "@patina/telemetry";
-import type { LoadNextConfig } from "./restoring/next-start.ts";
 import type { RunningAgent } from "./running-agent.ts";
 import type { StoreLocation } from "./store/store-setting.ts";
 
@@ -30,7 +28,8 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly retention: RetentionName | undefined;
   /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
   readonly schedule: string | undefined;
-  readonly loadNextConfig: LoadNextConfig;
+  /** Throws the cause if the agent is certain to fail at reopening, for a reason on this host. */
+  readonly assertCouldReopen: () => Promise<void>;
   readonly database: ReplicatedDatabase;
   readonly driver: RunningAgent;
   readonly databasePath: string;
@@ -38,5 +37,5 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly nodeId: string;
   readonly version: string;
   readonly log: Logger;
-  readonly onFatal: (error: AppError) => void;
+  readonly onRestore: (current: CurrentGeneration) => void;
 }

@@ -52,21 +52,13 @@ export function createLostWritesWatch(context: BackupContext, mayUseStore: () =>
   });
 }
 
-/**
- * Creates the watch that makes the agent exit once an operator has restored the cluster, and so has begun a new
- * generation. The agent loads the restored data at its next start.
- */
-export function createGenerationWatch(context: BackupContext): GenerationWatch {
-  const { options, membership, ownership, assertCouldStart } = context;
-  const { database, log, onFatal } = options;
+/** Creates the watch that notices when an operator has restored the cluster, and so has begun a new generation. */
+export function createGenerationWatch({ options, membership, ownership }: BackupContext): GenerationWatch {
   return new GenerationWatch({
     ...options,
-    cluster: database.cluster,
+    cluster: options.database.cluster,
     others: () => membership.others().length,
     checkOwnership: async () => ownership.checkAndRecordCas(), // Asks the store whether it belongs to this fleet.
-    assertCouldStart,
-    awaitTurn: async (pending) => options.driver.turns.awaitTurn(pending),
-    onSuperseded: onFatal,
-    onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
+    onFailed: (err) => options.log.warn({ err }, "cannot check the object store for a newer generation"),
   });
 }

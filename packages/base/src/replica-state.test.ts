@@ -50,10 +50,8 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "be-ready": (it) => it.synced && !it.joining && (!it.stuck || it.stream || !it.lowerPeer),
   serve: (it) => it.synced,
   "accept-writes": () => true,
-  "accept-rows": () => true,
   "expire-leases": () => true,
   "act-on-probes": () => true,
-  "replace-old-lists": () => true,
   "list-apps": (it) => it.synced || it.full,
   "report-empty": (it) => it.synced,
   "call-absent": (it) => it.synced && !it.stale,
@@ -99,14 +97,14 @@ test("a lone survivor stays ready, serves, signs and backs up, but claims nothin
 });
 
 test("during a restore, both generations stay ready, but only the old one calls an app absent", () => {
-  const waiting = replicaStateOf({ ...CURRENT_REPLICA, isAwaitingTurn: () => true });
-  const settling = replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => true, staleSinceMs: () => 0 });
-  const actions = ["be-ready", "publish", "report-empty", "accept-rows", "expire-leases", "back-up"] as const;
+  const waiting = replicaStateOf({ ...CURRENT_REPLICA, isSwitching: () => true });
+  const settling = replicaStateOf({ ...CURRENT_REPLICA, isSettling: () => true });
+  const actions = ["be-ready", "publish", "report-empty", "accept-writes", "expire-leases", "back-up"] as const;
   expect(actions.filter((action) => waiting.may(action))).toEqual(["be-ready", "publish", "report-empty"]);
   expect(actions.filter((action) => settling.may(action))).toEqual([
     "be-ready",
     "publish",
-    "accept-rows",
+    "accept-writes",
     "expire-leases",
   ]);
   expect([waiting.may("list-apps"), settling.may("list-apps")]).toEqual([true, false]);
@@ -122,16 +120,14 @@ test("the questions of a lookup never go through the members, even during a faul
 
 test.each([
   [
-    "isAwaitingTurn",
-    "coordinate attract-commands sign back-up trust-heartbeats accept-writes accept-rows expire-leases act-on-probes",
+    "isSwitching",
+    "coordinate attract-commands sign back-up trust-heartbeats accept-writes expire-leases act-on-probes",
   ],
   [
     "isSettling",
     "list-apps report-empty call-absent withdraw-apps overrule-index coordinate sign back-up act-on-probes",
   ],
   ["isLeftBehind", "be-ready stand-for-election"],
-  ["isAwaitingPeers", "accept-rows expire-leases"],
-  ["isUnrepaired", "replace-old-lists"],
 ])("during a restore, %s forbids exactly: %s", (signal, forbidden) => {
   const replica = replicaStateOf({ ...CURRENT_REPLICA, [signal]: () => true });
   expect(ACTIONS.filter((action) => !replica.may(action))).toEqual(forbidden.split(" "));

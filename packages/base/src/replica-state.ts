@@ -29,16 +29,12 @@ export interface ReplicaSignals {
   readonly hasStream: () => boolean;
   /** No responding member has a lower node id. */
   readonly hasLowestId: () => boolean;
-  /** An operator has restored the cluster, and this agent serves the old data until its turn to restart. */
-  readonly isAwaitingTurn: () => boolean;
-  /** It is awaiting its turn, but the restored cluster has gone on without it. It is stale meanwhile. */
+  /** An operator has restored the cluster, and this agent serves the old data until it has switched. */
+  readonly isSwitching: () => boolean;
+  /** It has yet to switch, but the restored cluster has gone on without it. It is stale meanwhile. */
   readonly isLeftBehind: () => boolean;
-  /** It has the restored data, but other agents or their registrars have yet to follow. It is stale meanwhile. */
+  /** It has just switched, and its peers or their registrars have yet to reconnect. */
   readonly isSettling: () => boolean;
-  /** It is a settling worker, and other workers have yet to finish their turns. */
-  readonly isAwaitingPeers: () => boolean;
-  /** It is settling, and writers have not yet had a few seconds to repair their rows. */
-  readonly isUnrepaired: () => boolean;
 }
 
 /** Several conditions can hold at once. In a healthy cluster, none does. */
@@ -57,11 +53,9 @@ const CONDITIONS = {
   incomplete: (it) => !it.isComplete(),
   "late-members": (it) => it.hasLateMembers(),
   uneven: (it) => it.isUneven(),
-  "awaiting-turn": (it) => it.isAwaitingTurn(),
+  switching: (it) => it.isSwitching(),
   "left-behind": (it) => it.isLeftBehind(),
   settling: (it) => it.isSettling(),
-  "awaiting-peers": (it) => it.isAwaitingPeers(),
-  unrepaired: (it) => it.isUnrepaired(),
 } as const satisfies Record<string, (signals: ReplicaSignals) => boolean>;
 
 type Condition = keyof typeof CONDITIONS;
@@ -88,28 +82,24 @@ export const FORBIDDEN_WHILE = {
   /** As the publisher, overrule any index row that is newer than the replica. */
   "overrule-index": ["stale", "incomplete", "settling"],
   /** Do the work that a cluster needs only once, and speak for the whole region. */
-  coordinate: ["behind", "minority", "awaiting-turn", "settling"],
+  coordinate: ["behind", "minority", "switching", "settling"],
   /** Be the first choice of a command that any worker could answer, such as a drain. */
-  "attract-commands": ["behind", "minority", "stale", "unwritable", "awaiting-turn"],
+  "attract-commands": ["behind", "minority", "stale", "unwritable", "switching"],
   /** Write what follows from the replica's rows, such as a name, an adoption, an expiry or a note of lost writes. */
   "update-records": ["behind"],
   /** Sign certificates, which requires knowing the revocations and members. */
-  sign: ["behind", "awaiting-turn", "settling"],
-  "back-up": ["behind", "unwritable", "incomplete", "awaiting-turn", "settling"],
+  sign: ["behind", "switching", "settling"],
+  "back-up": ["behind", "unwritable", "incomplete", "switching", "settling"],
   /** As a router, assume that a missing heartbeat was never sent. Any single late router may have received it. */
-  "trust-heartbeats": ["unwritable", "late-members", "awaiting-turn"],
+  "trust-heartbeats": ["unwritable", "late-members", "switching"],
   /** Prefer its own recent rows to borrowed ones. An unwritable agent's peers have them, and may have newer ones. */
   "prefer-own-writes": ["unwritable"],
-  /** Accept writes other than revocations and leases. A pending restore would revert them. */
-  "accept-writes": ["awaiting-turn"],
-  /** Accept clients' rows. A deploy must not go on while lookups, served from the old generation, cannot show it. */
-  "accept-rows": ["awaiting-turn", "awaiting-peers"],
+  /** Accept writes other than revocations and the agent's own records of leases. A pending restore would revert them. */
+  "accept-writes": ["switching"],
   /** Let leases expire. A registrar stops renewing while its writes are refused. */
-  "expire-leases": ["awaiting-turn", "awaiting-peers"],
-  /** Move traffic because a peer is suspected, or by a probe of its API port. Peers restart during a restore. */
-  "act-on-probes": ["awaiting-turn", "settling"],
-  /** Replace the lists that workers and routers have kept from the old generation. */
-  "replace-old-lists": ["unrepaired"],
+  "expire-leases": ["switching"],
+  /** Move traffic because a peer is suspected, or by a probe of its API port. Peers reopen during a restore. */
+  "act-on-probes": ["switching", "settling"],
 } as const satisfies Record<string, readonly Condition[]>;
 
 type Action = keyof typeof FORBIDDEN_WHILE;
@@ -160,13 +150,9 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
   /** Set after an isolation, while the agent still takes some peers for dead without having checked them again. */
   readonly unverifiedSinceMs?: () => number | undefined;
   readonly database: { readonly refusesWrites: boolean; readonly isComplete: boolean };
-  readonly turns?: {
-    readonly isAwaitingTurn: boolean;
-    readonly isAwaitingPeers: boolean;
-    readonly isUnrepaired: boolean;
-    readonly hasSwitched: boolean;
-    readonly isLeftBehind: boolean;
-    readonly isSettling: boolean;
+  readonly restore?: {
+    readonly outlook: { readonly isSwitching: boolean; readonly isLeftBehind: boolean; readonly isSettling: boolean };
+    readonly beganCurrent: boolean;
     readonly staleSinceMs: number | undefined;
     /** Replaces the agent's own measurement, which takes the peers that have switched for lost. */
     readonly freshness: SignalSources["agent"]["freshness"];
@@ -174,15 +160,15 @@ interface SignalSources extends Pick<ReplicaSignals, "isInMinority"> {
 }
 
 export function signalsOf(sources: SignalSources): ReplicaSignals {
-  const { nodeId, agent, database, isInMinority, unverifiedSinceMs, turns } = sources;
-  const measured = turns ?? agent;
-  // The first agent to switch has no peer to catch up with, and the next one must not wait for it to find that out.
-  const hasRestoredData = (): boolean => turns?.hasSwitched === true && !agent.isJoining && !agent.supersededBy;
+  const { nodeId, agent, database, isInMinority, unverifiedSinceMs, restore } = sources;
+  const measured = restore ?? agent;
+  // The first agent to switch has no peer to catch up with, and its clients must not wait for one.
+  const hasRestoredData = (): boolean => restore?.beganCurrent === true && !agent.isJoining && !agent.supersededBy;
   return {
     hasSynced: () => agent.hasSynced || hasRestoredData(),
     isJoining: () => agent.isJoining,
     isSuperseded: () => agent.supersededBy !== undefined,
-    staleSinceMs: () => turns?.staleSinceMs ?? measured.freshness.staleSinceMs ?? unverifiedSinceMs?.(),
+    staleSinceMs: () => restore?.staleSinceMs ?? measured.freshness.staleSinceMs ?? unverifiedSinceMs?.(),
     isStuck: () => measured.freshness.isStuck,
     hasLateMembers: () => measured.freshness.late.size > 0,
     isUneven: () => measured.freshness.isUneven,
@@ -191,11 +177,9 @@ export function signalsOf(sources: SignalSources): ReplicaSignals {
     isComplete: () => database.isComplete,
     hasStream: () => agent.reachable().length > 0,
     hasLowestId: () => coordinatorOf(nodeId, agent.members()) === nodeId,
-    isAwaitingTurn: () => turns?.isAwaitingTurn === true,
-    isAwaitingPeers: () => turns?.isAwaitingPeers === true,
-    isUnrepaired: () => turns?.isUnrepaired === true,
-    isSettling: () => turns?.isSettling === true,
-    isLeftBehind: () => turns?.isLeftBehind === true,
+    isSwitching: () => restore?.outlook.isSwitching === true,
+    isSettling: () => restore?.outlook.isSettling === true,
+    isLeftBehind: () => restore?.outlook.isLeftBehind === true,
   };
 }
 
@@ -213,9 +197,7 @@ export const CURRENT_REPLICA: ReplicaSignals = {
   isComplete: () => true,
   hasStream: () => false,
   hasLowestId: () => true,
-  isAwaitingTurn: () => false,
+  isSwitching: () => false,
   isLeftBehind: () => false,
   isSettling: () => false,
-  isAwaitingPeers: () => false,
-  isUnrepaired: () => false,
 };

@@ -81,11 +81,13 @@ export type { OnProgress, Progress } from "./progress.ts";
 export { chainBytes, DATABASE_FILE, type FetchedDelta } from "./restoring/fetch-chain.ts";
 export { assertDiskSpace, COMMAND_DIR_PREFIX } from "./restoring/disk-space.ts";
 export {
-  assertRoomToRestore,
-  downloadAhead,
+  discardStages,
   finishInterruptedRestore,
-  quarantineDataDir,
+  publishStage,
   restoreDataDir,
+  stageDataDir,
+  stageEmptyDataDir,
+  withdrawStage,
 } from "./restoring/restore.ts";
 export { claimPeriod } from "./schedule/claim.ts";
 export { DEFAULT_SCHEDULE, type Due, checkpointDueAt, type ScheduleConfig } from "./schedule/due.ts";

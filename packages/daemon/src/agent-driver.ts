@@ -38,9 +38,9 @@ import { DatabaseUpkeep } from "./database-upkeep.ts";
 import { LocalWrites } from "./local-writes.ts";
 import { joiningRecorder, startsAsNewcomer } from "./newcomer.ts";
 import { savePeers, startSavingPeers } from "./peer-saving.ts";
-import { RestoreTurns } from "./restore-turns.ts";
 import { type StepObserver, StepRunner } from "./step-runner.ts";
 import { openStreams } from "./stream-inputs.ts";
+import { RestoreView } from "./switch/restore-view.ts";
 import { TimerInputs } from "./timer-inputs.ts";
 
 export type AgentListener = (event: AgentEvent) => void;
@@ -48,7 +48,7 @@ export type AgentListener = (event: AgentEvent) => void;
 export class AgentDriver {
   readonly database: ReplicatedDatabase;
   readonly replica: ReplicaState;
-  readonly turns: RestoreTurns;
+  readonly restore: RestoreView;
   /** The signals of `replica` that a tier measures. */
   reach: ReachSignals = { isInMinority: () => false, unverifiedSinceMs: () => undefined };
   /** Repairs and housekeeping, which change the database without a step. */
@@ -78,7 +78,7 @@ export class AgentDriver {
   #streams: Streams | undefined;
 
   /** `blackBox` records the current step, so that a watchdog in the membership thread can report a step that hangs. */
-  private constructor({ dataDir, database, gossip, config }: AgentDriverOptions, blackBox: BlackBox) {
+  private constructor({ dataDir, database, gossip, config, link }: AgentDriverOptions, blackBox: BlackBox) {
     this.database = database;
     this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
     this.#dataDir = dataDir;
@@ -103,8 +103,9 @@ export class AgentDriver {
       isInMinority: () => this.reach.isInMinority(),
       unverifiedSinceMs: () => this.reach.unverifiedSinceMs(),
     };
-    this.turns = new RestoreTurns({ agent: this.#agent, database, dataDir, emit: (event) => this.#emit(event) });
-    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, ...reach, turns: this.turns }));
+    const restore = new RestoreView(this.#agent, (event) => this.#emit(event), link?.reopening);
+    this.restore = restore;
+    this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.#agent, database, ...reach, restore }));
     this.#steps = new StepRunner({
       agent: this.#agent,
       blackBox,
@@ -126,7 +127,7 @@ export class AgentDriver {
   static async start(options: AgentDriverOptions): Promise<AgentDriver> {
     const { blackBox = new BlackBox() } = options;
     const driver = new AgentDriver(options, blackBox);
-    driver.#streams = await openStreams(options, driver.#steps, driver.turns);
+    driver.#streams = await openStreams(options, driver.#steps);
     try {
       driver.#membership = await startMembership(options, blackBox, {
         onInput: (input) => driver.#steps.enqueue(input),
@@ -149,8 +150,7 @@ export class AgentDriver {
     const sweep = (): boolean => this.#steps.queue.hasExclusiveWork || this.upkeep.sweep();
     this.#periodicTasks.push(
       everySeconds(1, () => this.#timers.tick()),
-      // During a restore, the peers in the other generation only seem dead.
-      ...startSavingPeers(this.#agent, this.#dataDir, () => this.turns.isAwaitingTurn || this.turns.isSettling),
+      ...startSavingPeers(this.restore, this.#dataDir),
       startSweeping(sweep),
     );
   }
@@ -160,10 +160,9 @@ export class AgentDriver {
     if (this.#steps.isStopped) return;
     this.#steps.queue.drain();
     this.#writes.close();
-    const peersSaved = savePeers(this.#agent, this.#dataDir);
+    const peersSaved = savePeers(this.restore, this.#dataDir);
     this.#steps.isStopped = true;
     this.upkeep.stop();
-    this.turns.close();
     this.#timers.cancelTimeouts();
     for (const stop of this.#periodicTasks) stop();
     await this.#membership?.leave();

@@ -54,11 +54,12 @@ export function createAgentPort(parts: DaemonParts, guards: Guards): AgentPort {
     planEviction: (node) => database.members.eviction(node),
     readiness: () => {
       const otherReasons = [...connectivityReasons(), ...guards.tierUnreadyReasons()];
+      const { progress } = driver.restore.outlook;
       const { lockedOutError, security, version } = parts;
       return {
         ...readinessOf(driver, database, otherReasons, findings, lockedOutError(), security?.expiredAt),
         version,
-        ...(driver.turns.stage !== undefined && { restore: driver.turns.stage }),
+        ...(progress !== undefined && { restore: progress }),
       };
     },
     metrics: () => metrics.text(),

@@ -25,7 +25,6 @@ import { createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.ts";
 import { Access } from "./access/access.ts";
 import type { AgentDriver } from "./agent-driver.ts";
-import { loadNextConfig } from "./next-config.ts";
 import { openData, prepareForWrites } from "./disk/open-data.ts";
 import { BlackBox } from "./membership/black-box.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
@@ -33,6 +32,7 @@ import { Integrity } from "./maintenance/integrity.ts";
 import { prepareRestartAboveBoot } from "./replaced-errors.ts";
 import { SchemaFiles } from "./schema/schema-files.ts";
 import { SchemaWatch } from "./schema/schema-watch.ts";
+import { assertCouldReopen } from "./switch/reopening-check.ts";
 import { watchFindings } from "./findings/agent-findings.ts";
 import { loadTransportSecurity, watchSecurity } from "./security/transport.ts";
 import type { DaemonOptions, DaemonParts, Tier } from "./daemon-parts.ts";
@@ -41,35 +41,34 @@ import { openLiveQueries, openReaders, openUserWrites } from "./sql-processes.ts
 import { openDatabase, openTime, startDriver } from "./start-replication.ts";
 
 export async function assemble(options: DaemonOptions, closing: CleanupStack): Promise<DaemonParts> {
-  const { config, tier, version, onFatal } = options;
+  const { config, tier, version, onFatal, link } = options;
   const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
   const security = await loadTransportSecurity(config, tier.role); // Undefined if the cluster uses plaintext.
-  const time = await openTime(config, security, closing);
+  const time = await openTime(options, security, closing);
 
-  const data = await openData({ config, log, closing }, security);
+  const data = await openData({ config, log, closing, link }, security);
   const { agentStore, objects, restoreCheck, dataDir } = data; // The first two need an object store for checkpoints.
   const { database, schemaFiles, blackBox } = await openWritableDatabase(options, data, closing);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing }, log);
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
-  const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time });
+  const driver = await startDriver({ config, dataDir, database, apiUrl, blackBox, security, time, link });
   closing.add(() => driver.stop());
   const maintenance = openMaintenance({ dataDir, driver, closing });
   // Unlike `security`, this reloads the certificates and keys when their files change.
   const liveSecurity = security && watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => liveSecurity?.close());
   if (liveSecurity !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, liveSecurity, log);
-  time.run({ driver, dataDir, objects, credentials: () => liveSecurity?.credentials, onFatal });
+  closing.add(time.run({ driver, dataDir, objects, credentials: () => liveSecurity?.credentials, onFatal }));
 
   const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, security: liveSecurity });
   const schemas = new SchemaWatch(database, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const backupParts = { ...restoreCheck, objects, location: agentStore?.location, watch: liveSecurity };
-  const ownParts = { database, driver, dataDir, log, loadNextConfig: async () => loadNextConfig(options) };
-  const backups = startCheckpoints({ ...options, ...backupParts, ...ownParts });
+  const ownParts = { database, driver, dataDir, log, assertCouldReopen: async () => assertCouldReopen(options) };
+  const backups = startCheckpoints({ ...options, ...backupParts, ...ownParts, onRestore: (it) => link?.onRestore(it) });
   closing.add(() => backups?.close());
-  driver.turns.start({ log, role: tier.role, security: liveSecurity, backups }, restoreCheck.restored);
   if (backups !== undefined) metrics.addCheckpointMetrics(() => backups.status.measure());
   const node = dataDir.identity.nodeId;
   const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });
@@ -82,12 +81,10 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   watchDisk({ dataDir, database, findings, closing }, onFatal);
   closing.add(() => findings.close());
   return {
+    ...ownParts,
     config,
-    log,
-    dataDir,
-    database,
+    link,
     schemaFiles,
-    driver,
     readers,
     userWrites: openUserWrites({ config, dataDir, closing }, driver),
     liveQueries,
@@ -102,7 +99,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     apiUrl,
     security: liveSecurity,
     access,
-    events: openEvents({ config, dataDir, driver, log }, restoreCheck.restored),
+    events: openEvents({ config, dataDir, driver, log }, data.restored),
     listeners,
     ...partsOfTier(tier, agentStore),
     notifies: options.notifySocket !== undefined,
@@ -113,7 +110,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
 }
 
 async function openWritableDatabase(
-  { config, tier }: DaemonOptions,
+  { config, tier, link }: DaemonOptions,
   { dataDir, generation, objects, restoreCheck, fallbackCopy }: Awaited<ReturnType<typeof openData>>,
   closing: CleanupStack,
 ): Promise<Pick<DaemonParts, "database" | "schemaFiles"> & { readonly blackBox: BlackBox }> {
@@ -123,8 +120,9 @@ async function openWritableDatabase(
   closing.add(() => database.close());
   salvageRowsOfKeyRepair(database, config.node_dir);
   // Before the first write, compare the database with the checkpoints in the object store (`objects`), in case the disk
-  // was reset to an older state.
-  if (objects !== undefined) await checkForOldDisk(database, objects, restoreCheck.whyUnread);
+  // was reset to an older state. That cannot have happened while the process was running.
+  if (objects !== undefined && link?.reopening?.predecessor === undefined)
+    await checkForOldDisk(database, objects, restoreCheck.whyUnread);
   prepareForWrites(database, fallbackCopy);
   return { database, schemaFiles, blackBox };
 }

@@ -6,7 +6,7 @@ import type { AgentPort, Requester } from "@patina/api";
 import { asAppError, type RowWrite, type Write } from "@patina/base";
 import type { DaemonParts } from "./daemon-parts.ts";
 import { WriteAudit } from "./events/write-audit.ts";
-import { awaitingTurnError } from "./restore-turns.ts";
+import { switchingError } from "./switch/restore-view.ts";
 import { assertNoDerivedTables } from "./schema/derived-tables.ts";
 
 /** Rejects if a token that is restricted to the apps matching `patterns` may not write these rows. */
@@ -34,7 +34,7 @@ export function clientWrites(parts: DaemonParts, guards: WriteGuards): AgentPort
     // Derived tables are computed by Patina, so clients may not write them.
     assertNoDerivedTables(write, derivedTables);
     guards.assertMayWrite(write);
-    if (!driver.replica.may("accept-rows")) throw awaitingTurnError(driver.replica.is("left-behind"));
+    if (!driver.replica.may("accept-writes")) throw switchingError(driver.replica.is("left-behind"));
     const request = requests.get(client) ?? { audit: new WriteAudit(replica) };
     requests.set(client, request);
 

@@ -22,6 +22,7 @@ import type { SchemaFiles } from "./schema/schema-files.ts";
 import type { ReportedFindings } from "./findings/reported-findings.ts";
 import type { watchSecurity } from "./security/transport.ts";
 import type { UserWrites } from "./sql/user-writes.ts";
+import type { ProcessLink } from "./switch/process-link.ts";
 import type { Timekeeper } from "./time/timekeeper.ts";
 
 /** What differs between the two tiers, regional agents and routers, while an agent is assembled. */
@@ -43,11 +44,13 @@ export interface DaemonOptions {
   /** The value of `NOTIFY_SOCKET`, which systemd sets if it waits for the agent to report that it has started. */
   readonly notifySocket?: string | undefined;
   readonly config: DaemonConfig;
-  /** Loads `config` from its files again, and checks the features' own files. Omit it if `config` has no file. */
-  readonly reloadConfig?: () => Promise<DaemonConfig>;
+  /** Throws if a feature could not start again with the files that `config` names. */
+  readonly checkFiles?: () => Promise<void>;
   readonly tier: Tier;
   /** The process's ports, if they outlive this agent. Otherwise the agent opens and closes its own. */
   readonly frontend?: Frontend;
+  /** Without it, the agent only follows a restore at its next start. */
+  readonly link?: ProcessLink;
   readonly version: string;
   /** Is called when the process must exit, for example because its database is damaged. */
   readonly onFatal: (error: AppError) => void;
@@ -71,6 +74,9 @@ export interface DaemonParts {
   readonly agentStore: AgentStore | undefined;
   /** Notices restores of the cluster, each of which starts a new generation. Undefined without an object store. */
   readonly generations: GenerationWatch | undefined;
+  readonly link: ProcessLink | undefined;
+  /** Throws the cause if the agent is certain to fail at reopening, for a reason on this host. */
+  readonly assertCouldReopen: () => Promise<void>;
   /** Returns an error once this agent knows that its host was revoked, or was left out of a rotation of the keys. */
   readonly lockedOutError: () => AppError | undefined;
   /** Finds and repairs damaged rows. */

@@ -30,7 +30,7 @@ import { notifySystemd } from "./readiness/notify-systemd.ts";
 import type { FindingText } from "./findings/reported-findings.ts";
 import { createAgentPort } from "./agent-port.ts";
 import type { RestrictedWriteCheck } from "./client-writes.ts";
-import { awaitingTurnError } from "./restore-turns.ts";
+import { switchingError } from "./switch/restore-view.ts";
 import { serveApi } from "./serve-api.ts";
 
 export class Daemon {
@@ -92,7 +92,9 @@ export class Daemon {
   static async start(options: DaemonOptions): Promise<Daemon> {
     const closing = new CleanupStack();
     try {
-      return new Daemon(await assemble(options, closing));
+      const parts = await assemble(options, closing);
+      options.link?.onAssembled(parts);
+      return new Daemon(parts);
     } catch (thrown) {
       return closing.closeAllAndRethrow(thrown);
     }
@@ -114,7 +116,7 @@ export class Daemon {
 
   /** The members whose replication is lagging. The event `freshness` is emitted whenever this changes. */
   get freshness(): Pick<AgentDriver["agent"]["freshness"], "late" | "stalled" | "unfitToPublish"> {
-    return this.#replication.turns.freshness;
+    return this.#replication.restore.freshness;
   }
 
   /**
@@ -133,14 +135,14 @@ export class Daemon {
     return this.#replication.agent.hasCaughtUpWith(node, untilMs);
   }
 
-  /** During a restore, the peers that are taking turns count as alive. */
+  /** During a restore, the peers on the other side of the switch count as alive. */
   members(): ReturnType<AgentDriver["members"]> {
-    return this.#replication.turns.members();
+    return this.#replication.restore.members();
   }
 
-  /** After a restore, the workers whose leased rows the replica still lacks, although writes have resumed. */
-  get awaitedWorkers(): readonly string[] {
-    return this.#replication.turns.awaitedWorkers;
+  /** The peers whose last poll showed another generation than this agent's. Gossip cannot reach them. */
+  otherGeneration(): ReturnType<AgentDriver["members"]> {
+    return this.#replication.restore.otherGeneration();
   }
 
   /** Probes suspected or dead members again. Each one either comes alive, or is reported in a `silence` event. */
@@ -272,10 +274,8 @@ export class Daemon {
     handlers?: ExtraHandlers,
   ): Promise<void> {
     this.access.signOutgoingRequests();
-    await this.#replication.turns.untilMayServe();
     for (const feature of features) await feature.start(context, this.config);
     await serveApi(this.#parts, this.agent, context.routes, handlers);
-    this.#replication.turns.isServing = true;
     // `notifies` is set if systemd is waiting to hear that the agent has started.
     if (this.#parts.notifies) this.frontend.whileServing(() => notifySystemd(() => this.agent.readiness(), this.log));
   }
@@ -301,7 +301,7 @@ export class Daemon {
     if (!this.replica.may("accept-writes")) {
       const isLease =
         write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
-      if (!isLease) throw awaitingTurnError(this.replica.is("left-behind"));
+      if (!isLease) throw switchingError(this.replica.is("left-behind"));
     }
     this.#assertTierAllows(write);
   }

@@ -11,6 +11,7 @@ import { newCounter, newSeed } from "@patina/system";
 import type { BlackBox } from "./membership/black-box.ts";
 import { type MembershipListener, MembershipThread } from "./membership/thread.ts";
 import { defaultWatchdogConfig, type WatchdogConfig } from "./membership/watchdog.ts";
+import type { ProcessLink } from "./switch/process-link.ts";
 
 export interface AgentDriverOptions {
   readonly dataDir: DataDir;
@@ -32,6 +33,7 @@ export interface AgentDriverOptions {
   /** Returns the header value with which this agent responds when a member asks for the time. */
   readonly tellTime?: () => string;
   readonly watchdog?: WatchdogConfig;
+  readonly link?: Pick<ProcessLink, "reopening" | "answerPoll"> | undefined;
 }
 
 /**
@@ -52,6 +54,7 @@ export async function startMembership(
       self: { ...dataDir.identity, address: gossip.advertise, meta: { api } },
       seeds: seedsOf(gossip),
       remembered: dataDir.rememberedPeers().map(memberOf),
+      areRememberedCurrent: options.link?.reopening?.predecessor !== undefined,
       config: config.membership,
       address: gossip.address,
       seal: sealOf(options),

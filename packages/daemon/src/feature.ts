@@ -18,13 +18,9 @@ export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape
   checkFiles?(config: DaemonConfig & z.infer<z.ZodObject<Sections>>): Promise<void>;
 }
 
-/** Returns `config` unless one of the features could not start with it. */
-export async function checkedByFeatures(
-  features: readonly Feature<never>[],
-  config: DaemonConfig,
-): Promise<DaemonConfig> {
+/** Throws if one of the features could not start again. */
+export async function checkFeatureFiles(features: readonly Feature<never>[], config: DaemonConfig): Promise<void> {
   for (const feature of features) await feature.checkFiles?.(config);
-  return config;
 }
 
 /**

@@ -14,14 +14,12 @@ import {
   raiseConnectAttemptTimeout,
   withPriority,
 } from "@patina/system";
-
-export interface Stoppable {
-  stop(): Promise<void>;
-}
+import { AgentProcess, type Program } from "./switch/agent-process.ts";
 
 export interface ProgramInput {
   readonly argv: readonly string[];
-  readonly start: (configPath: string, onFatal: (error: AppError) => void) => Promise<Stoppable>;
+  /** Reads the configuration, which lasts as long as the process. */
+  readonly load: (configPath: string) => Program;
 }
 
 /** Exit statuses of sysexits.h: the configuration is wrong, or the software or its disk failed. */
@@ -47,7 +45,7 @@ const CONFIG_CODES = new Set([
 ]);
 
 /** Runs until SIGINT or SIGTERM. A failed start prints the cause and the remedy, and exits with 78 or 70. */
-export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
+export async function runProgram({ argv, load }: ProgramInput): Promise<void> {
   const onFatal = (error: AppError): void => {
     // The delay lets the clients of rejected writes receive their responses.
     setTimeout(() => exitWith(error), LAST_ANSWERS_MS);
@@ -56,7 +54,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   lowerHelperThreadPriority();
   // The inner call returns the previous mask, to which the outer call adds the bits.
   process.umask(process.umask(UMASK_OTHERS) | UMASK_OTHERS);
-  let running: Stoppable | undefined;
+  let running: AgentProcess | undefined;
   let isStopping = false;
   const stop = (): void => {
     // The parent may exit while the agent is still starting. Exit immediately then, because the start may wait long
@@ -73,7 +71,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   try {
     const { configPath, exitWithParent } = readArguments(argv);
     if (exitWithParent) process.stdin.on("end", stop).resume();
-    running = await start(configPath, onFatal);
+    running = await AgentProcess.start(load(configPath), onFatal);
     // This must come after the start, because V8 discards Node's precompiled modules when a flag changes.
     limitHeapGrowth();
   } catch (thrown) {

@@ -23,7 +23,6 @@ const released = JSON.parse(readFileSync(new URL("./testing/467b11b62.json", imp
   readonly reverted: Files;
   readonly kept: Files;
 };
-/** An agent ignores a note that is more than a few minutes old. */
 const SOON_AFTERWARDS = "2027-01-04T03:42:55Z";
 
 /** Returns the data directory. */
@@ -61,9 +60,10 @@ function leasedRowsIn(nodeDir: string): unknown {
   return queryImage(join(nodeDir, "state.db"), "SELECT id, address FROM machines WHERE worker = 'iad-1'");
 }
 
-test("an agent that finds the note goes on settling, because the lease has not been renewed", async () => {
+test("an agent that was stopped while it settled starts with the restored data", async () => {
   const daemon = await startIn(unpack(released.reverted));
-  expect(daemon.agent.readiness().restore).toBe("settling");
+  expect(daemon.database.cluster.generation).toBe(2);
+  expect(daemon.replica.may("accept-writes")).toBe(true);
 });
 
 // No agent runs here, because it would let the lease expire, which also ends the report.

@@ -8,6 +8,7 @@ import {
   agentRoutes,
   type DirectRoute,
   type ExtraHandlers,
+  type GenerationsPort,
   httpProtocol,
   kindOfRequest,
 } from "@patina/api";
@@ -32,7 +33,7 @@ export async function serveApi(
     agent,
     liveQueries: parts.liveQueries,
     checkpoints: parts.checkpoints,
-    generations: parts.generations,
+    generations: generationsPortOf(parts),
     integrity: parts.integrity,
     owners: ownersPort(database),
     rewrite: async (batch, asker) => rewriteAt(agent, driver.replica, batch, asker),
@@ -55,6 +56,12 @@ export async function serveApi(
     httpProtocol(app, { ...handlers, direct, guard, anonymous, kindOf: (request) => kindOfRequest(app, request) });
 
   await openListeners(parts, protocol);
+}
+
+function generationsPortOf({ generations, link }: DaemonParts): GenerationsPort | undefined {
+  if (generations === undefined || link === undefined) return undefined;
+  const { stage, discardStage } = link;
+  return { check: async () => generations.check(), pending: async () => generations.pending(), stage, discardStage };
 }
 
 async function openListeners(parts: DaemonParts, protocol: Listener["protocol"]): Promise<void> {

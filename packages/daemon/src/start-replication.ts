@@ -13,18 +13,23 @@ import { AgentDriver } from "./agent-driver.ts";
 import type { BlackBox } from "./membership/black-box.ts";
 import { defaultWatchdogConfig } from "./membership/watchdog.ts";
 import type { DaemonConfig } from "./config/config.ts";
+import type { DaemonOptions } from "./daemon-parts.ts";
 import type { SchemaFiles } from "./schema/schema-files.ts";
 import { Timekeeper } from "./time/timekeeper.ts";
 
 /** Checks this host's clock against the seeds, and against the members that were alive when this agent last ran. */
 export async function openTime(
-  config: DaemonConfig,
+  { config, link }: DaemonOptions,
   security: Security | undefined,
   closing: CleanupStack,
 ): Promise<Timekeeper> {
-  const lastLivePeers = DataDir.peersIn(config.node_dir).filter(({ state }) => isUpFor("work", state));
-  const peerAddresses = lastLivePeers.map(({ address }) => address);
-  const time = await Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
+  const open = async (): Promise<Timekeeper> => {
+    const lastLivePeers = DataDir.peersIn(config.node_dir).filter(({ state }) => isUpFor("work", state));
+    const peerAddresses = lastLivePeers.map(({ address }) => address);
+    return Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
+  };
+  if (link !== undefined) return link.keepTime(open);
+  const time = await open();
   closing.add(() => time.close());
   return time;
 }
@@ -62,8 +67,9 @@ export async function startDriver(parts: {
   readonly blackBox: BlackBox;
   readonly security: Security | undefined;
   readonly time: Timekeeper;
+  readonly link: DaemonOptions["link"];
 }): Promise<AgentDriver> {
-  const { config, dataDir, database, apiUrl, blackBox, security, time } = parts;
+  const { config, dataDir, database, apiUrl, blackBox, security, time, link } = parts;
   const isDatabaseEmpty = database.held.size === 0;
   const isJoining = dataDir.isJoining || isDatabaseEmpty;
   // The later write wins a conflict, so a clock that is far ahead must not date any writes. Until a member confirms the
@@ -81,6 +87,7 @@ export async function startDriver(parts: {
     config: defaultAgentConfig,
     blackBox,
     tellTime: time.header,
+    link,
     watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
     ...(security === undefined ? {} : { security }),
   });

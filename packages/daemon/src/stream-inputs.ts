@@ -1,16 +1,11 @@
 /** Turns everything that happens on _streams_, the TCP connections between members, into inputs for replication. */
 import type { AgentDriverOptions } from "./driver-options.ts";
 import { type StreamEvents, Streams } from "./io/streams.ts";
-import type { RestoreTurns } from "./restore-turns.ts";
 import type { StepRunner } from "./step-runner.ts";
 
 /** Starts listening at the gossip address. */
-export async function openStreams(
-  options: AgentDriverOptions,
-  steps: StepRunner,
-  turns: RestoreTurns,
-): Promise<Streams> {
-  const { gossip, security, tellTime, database } = options;
+export async function openStreams(options: AgentDriverOptions, steps: StepRunner): Promise<Streams> {
+  const { gossip, security, tellTime, database, link } = options;
   const events: StreamEvents = {
     onOpened: (stream, direction, node) => {
       steps.enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
@@ -24,7 +19,7 @@ export async function openStreams(
     // The same port also answers members that ask for the time, or for the cluster's identity.
     tellTime,
     cluster: database.cluster,
-    answerPoll: (generation) => turns.answerPoll(generation),
+    answerPoll: (generation) => link?.answerPoll(generation),
   };
   return Streams.open(gossip.address, events, security?.credentials);
 }

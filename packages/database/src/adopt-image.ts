@@ -157,6 +157,11 @@ function differsOnlyByEqualKeys(
   return suspects.size > 0 && differing.every(([name]) => suspects.has(name));
 }
 
+/** Replaces the floor of an image that was adopted before its restore was committed, and has had no write since. */
+export function setFloor(imagePath: string, floor: Hlc): void {
+  inImage(imagePath, (image) => writeMeta(image, "floor", String(floor)));
+}
+
 /** Removes the placeholder ids, and records the generation. */
 function recordGeneration(image: Database, { generation, floor }: AdoptImage): void {
   image.transaction(() => {

@@ -25,7 +25,8 @@
 export { type Bucket, type BucketRow, readBucket } from "./check/bucket.ts";
 export type { Repaired } from "./repair.ts";
 export { compareSample } from "./check/sample.ts";
-export { adoptImage } from "./adopt-image.ts";
+export { adoptImage, setFloor } from "./adopt-image.ts";
+export { openImage } from "./image-access.ts";
 export {
   createImage,
   deletionsLostToFutureRowsIn,

@@ -61,6 +61,8 @@ export interface MembershipOptions {
    * The result of `members()` before the restart. Dead and departed members stay recorded, and the rest are contacted.
    */
   readonly remembered?: readonly Member[];
+  /** Set if that was a moment ago. The rest then stay members too, so that a death is noticed as usual. */
+  readonly areRememberedCurrent?: boolean;
   readonly config: MembershipConfig;
   readonly rng: Rng;
 }
@@ -70,6 +72,7 @@ const UNHEARD_AFTER_PINGS = 3;
 export class Membership {
   readonly #config: MembershipConfig;
   readonly #remembered: readonly Member[];
+  readonly #areRememberedCurrent: boolean;
   readonly #rng: Rng;
   readonly #roster: Roster;
   readonly #outbox: Outbox;
@@ -84,13 +87,14 @@ export class Membership {
   readonly #stallDetector: StallDetector;
   #phase: "new" | "running" | "left" = "new";
 
-  constructor({ cluster, self, seeds, remembered = [], config, rng }: MembershipOptions) {
+  constructor({ cluster, self, seeds, remembered = [], areRememberedCurrent, config, rng }: MembershipOptions) {
     checkMembershipConfig(config);
     assert(isAddress(self.address) && self.address.length <= config.addressBytesMax, "our address is host:port");
     assert(/^[\x21-\x7e]*$/.test(self.meta.api), "our api address is plain ASCII");
     assert(self.meta.api.length <= config.apiBytesMax, "our api address is within its limit");
     this.#config = config;
     this.#rng = rng;
+    this.#areRememberedCurrent = areRememberedCurrent === true;
     this.#remembered = remembered.filter(({ nodeId }) => nodeId !== self.nodeId);
     this.#roster = new Roster(config, { ...self, incarnation: 0, state: "alive" });
     this.#outbox = new Outbox(config, cluster, this.#roster, rng.fork());
@@ -204,13 +208,15 @@ export class Membership {
   #start(now: Now): void {
     assert(this.#phase === "new", "a membership starts once");
     this.#phase = "running";
-    for (const member of this.#remembered) {
-      if (!isGone(member)) continue;
-      const offer = this.#roster.offer({ kind: "rumour", member }, "first-hand", now);
-      // The driver also has to know which members are gone.
-      if (offer.kind === "applied") this.#outbox.reportMemberChange(member, undefined);
-    }
-    this.#periodicTasks.start(now);
+    for (const member of this.#remembered.filter(isGone)) this.#recall(member, now);
+    this.#periodicTasks.start(now); // It contacts only those that are not live members.
+    if (!this.#areRememberedCurrent) return;
+    for (const member of this.#remembered) if (!isGone(member)) this.#recall({ ...member, state: "alive" }, now);
+  }
+
+  #recall(member: Member, now: Now): void {
+    const offer = this.#roster.offer({ kind: "rumour", member }, "first-hand", now);
+    if (offer.kind === "applied") this.#outbox.reportMemberChange(member, undefined);
   }
 
   #leave(now: Now): void {

@@ -2,9 +2,6 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
-import { placeOf } from "@patina/backup";
-import { must } from "@patina/base";
-import { API } from "@patina/contract";
 import { type Fleet, type Host, type Machine, succeeds, until } from "@patina/testkit";
 import { expect } from "vitest";
 
@@ -16,13 +13,6 @@ export async function machinesAt({ client }: Host): Promise<string[]> {
 
 export async function generationAt({ client }: Host): Promise<number> {
   return (await client.request<{ cluster: { generation: number } }>("/v1/digest")).cluster.generation;
-}
-
-/** The worker of `iad` that has this turn in a restore, counted from 0. */
-export async function workerInTurn(fleet: Fleet, turn: number): Promise<Host> {
-  const hosts = fleet.hosts("iad");
-  const nodes = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.getDigest)).node));
-  return must(hosts[nodes.findIndex((node) => placeOf(node, nodes).ahead.length === turn)], "an agent in that turn");
 }
 
 /** Every agent of the region has exactly the rows of its machines. */

@@ -1,6 +1,6 @@
 /**
  * The API routes for a cluster's backups, called _checkpoints_. They list, create and verify checkpoints, and run a
- * test restore (`drill`). The last two routes detect a restore of the cluster, which starts a new, numbered
+ * test restore (`drill`). The last routes prepare and detect a restore of the cluster, which starts a new, numbered
  * _generation_. `generations` is undefined if the agent has no object store.
  */
 import { API } from "@patina/contract";
@@ -8,6 +8,8 @@ import type { Hono } from "hono";
 import { bodyOf } from "../bodies/declared-body.ts";
 import { serve } from "../serve.ts";
 import type { CheckpointsPort, GenerationsPort } from "../ports.ts";
+
+const NO_STORE = { code: "config-invalid", message: "this agent has no checkpoint store" };
 
 export function addCheckpointRoutes(
   app: Hono,
@@ -36,10 +38,17 @@ export function addCheckpointRoutes(
     const obstacles = await checkpoints.restoreObstacles(await bodyOf(c, API.checkRestore));
     return { obstacles: obstacles.map(({ code, message }) => ({ code, message })) };
   });
+  serve(app, API.stageRestore, async (c) => {
+    const plan = await bodyOf(c, API.stageRestore);
+    return generations?.stage(plan) ?? { state: "failed" as const, error: NO_STORE };
+  });
+  serve(app, API.discardRestoreStage, (c) => ({
+    discarded: generations?.discardStage(c.req.param("checkpoint")) === true,
+  }));
   serve(app, API.getPendingRestore, async () => ({
     pending: (await generations?.pending()) ?? null,
     takes_turns: true,
   }));
-  // If there is a newer generation, `pending` only reports it, but `check` makes the agent exit in order to apply it.
+  // If there is a newer generation, `pending` only reports it, but `check` makes the agent switch to it.
   serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
 }

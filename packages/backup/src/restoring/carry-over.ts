@@ -18,7 +18,7 @@ import type { Say } from "./start-options.ts";
  * stays valid when this region is restored. `silent.json` is left behind, because an agent that switches late may have
  * listed the running peers that switched before it.
  */
-export const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
+const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 export interface CarryOverOptions {
   /** The old data directory. */
@@ -29,9 +29,12 @@ export interface CarryOverOptions {
   readonly say: Say;
 }
 
+/** `newDatabase` does not exist if the node starts empty. */
 export async function carryOver(options: CarryOverOptions, newDatabase: string): Promise<void> {
-  carryOverRows(options, newDatabase);
-  if (options.record !== undefined) await settleLeases(options, options.record, newDatabase);
+  if (existsSync(newDatabase)) {
+    carryOverRows(options, newDatabase);
+    if (options.record !== undefined) await settleLeases(options, options.record, newDatabase);
+  }
   await keepOwnFiles(options.nodeDir, dirname(newDatabase));
 }
 

@@ -1,37 +1,33 @@
 /**
  * Detects that an operator has restored this agent's cluster. A restore starts a new numbered generation, and writes a
- * record of that generation to the object store. The agent then awaits its turn, exits, and replaces its data at its
- * next start. The watch believes only the store, so an API client cannot make an agent discard its data.
+ * record of that generation to the object store. The watch believes only the store, so an API client cannot make an
+ * agent discard its data.
  *
  * The watch polls periodically. A cheap poll just requests the next generation's record. A full check (`check`) lists
  * the store, and can also be run on request.
  */
-import { AppError } from "@patina/base";
 import {
   foreignStoreError,
   currentGenerationIfNewer,
   type CurrentGeneration,
   generationKey,
+  type ObjectStore,
   type OwnershipVerdict,
 } from "@patina/checkpoint";
 import type { Answer, Api } from "@patina/contract";
 import { FirstStoreRead } from "./first-store-read.ts";
-import { writeGenerationOverMarker } from "./generation-over-marker.ts";
-import { type PendingSwitch, pendingSwitchTo, type SwitchingAgent } from "./pending-switch.ts";
 
-export interface GenerationWatchOptions extends SwitchingAgent {
+export interface GenerationWatchOptions {
+  readonly objects: ObjectStore;
+  readonly cluster: { readonly name: string; readonly generation: number };
   /** Why the agent could not read the store at startup, or undefined if it could. */
   readonly whyUnread: string | undefined;
   /** The number of other members that answer. */
   readonly others: () => number;
   /** Checks whether the store belongs to this fleet. */
   readonly checkOwnership: () => Promise<OwnershipVerdict>;
-  /**
-   * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
-   */
-  readonly onSuperseded: (error: AppError) => void;
-  /** Delays `onSuperseded` until this agent may stop serving. False means that the switch was replaced or abandoned. */
-  readonly awaitTurn: (pending: PendingSwitch) => Promise<boolean>;
+  /** Called by each check that finds a later generation than the agent's. */
+  readonly onRestore: (current: CurrentGeneration) => void;
   /** Called when a background check fails. */
   readonly onFailed: (error: unknown) => void;
 }
@@ -55,7 +51,6 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #ticks = 0;
-  #switchingTo = 0;
   #isClosed = false;
   /** Retries `check` until it succeeds, if the agent could not read the store at startup. */
   readonly #firstRead: FirstStoreRead;
@@ -75,42 +70,19 @@ export class GenerationWatch {
   /**
    * Lists the store, returns its newest generation, and begins the switch if that is newer than the agent's. Throws
    * store errors, and `store-foreign` for another fleet's store.
-   *
-   * A caller that will abandon its switch if the store has lost that generation passes it as `doubted`. Its number, and
-   * any lower one, can then begin a switch again.
    */
-  async check(doubted?: number): Promise<number> {
-    const { objects, cluster } = this.#options;
-    if ((await this.#options.checkOwnership()) === "foreign") throw foreignStoreError(objects, cluster.name);
-    const newerGeneration = await currentGenerationIfNewer(objects, cluster.name, cluster.generation);
+  async check(): Promise<number> {
+    const { objects, cluster, checkOwnership, onRestore } = this.#options;
+    const [ownership, newer] = await Promise.allSettled([
+      checkOwnership(),
+      currentGenerationIfNewer(objects, cluster.name, cluster.generation),
+    ]);
+    if (ownership.status === "rejected") throw ownership.reason;
+    if (ownership.value === "foreign") throw foreignStoreError(objects, cluster.name);
+    if (newer.status === "rejected") throw newer.reason;
     this.#firstRead.markDone();
-    if (this.#switchingTo === doubted && (newerGeneration?.generation ?? 0) < doubted) this.#switchingTo = 0;
-    if (newerGeneration === undefined) return cluster.generation;
-    if (newerGeneration.generation > this.#switchingTo) void this.#switchTo(newerGeneration);
-    return newerGeneration.generation;
-  }
-
-  async #switchTo(current: CurrentGeneration): Promise<void> {
-    const { cluster, nodeDir, awaitTurn, onSuperseded, onFailed } = this.#options;
-    const { generation, operatorRestore } = current;
-    this.#switchingTo = generation;
-    const { by, reason } = operatorRestore ?? MISSING_RECORD;
-    try {
-      if (!(await awaitTurn(pendingSwitchTo(current, this.#options))) || this.#isClosed) return;
-      // The marker file makes the next start wait for a slow store, instead of starting with the old data again.
-      writeGenerationOverMarker(nodeDir);
-    } catch (thrown) {
-      onFailed(thrown); // This must not keep the agent in a generation that has ended.
-    }
-    onSuperseded(
-      new AppError(
-        "generation-over",
-        `generation ${cluster.generation} of ${cluster.name} has ended: ${by} opened generation ${generation} (${reason})`,
-        {
-          hint: "Start the agent again: it restores the checkpoint of that generation, and keeps the old data in another directory.",
-        },
-      ),
-    );
+    if (newer.value !== undefined && !this.#isClosed) onRestore(newer.value);
+    return newer.value?.generation ?? cluster.generation;
   }
 
   /**

@@ -16,7 +16,6 @@ import {
 import { DataDir } from "@patina/data-dir";
 import type { SalvagedRow } from "@patina/database";
 import { isMarkedLeftBehind } from "./left-behind-marker.ts";
-import type { StartOptions } from "./start-options.ts";
 
 /** A healthy agent hears of a commit within one poll of the store, even if the command was killed. This allows four. */
 const HEARD_WITHIN_MS = 120_000;
@@ -38,29 +37,41 @@ export interface Commit {
   readonly isLeftBehind: boolean;
 }
 
-/** Returns undefined if the agent cannot have late rows, as in any restore that goes as planned. */
-export async function findMissedCommit(
-  { cluster, nodeDir, wallMs }: StartOptions,
+/** One moment, by the store's clock and by the agent's. */
+export interface Clocks {
+  readonly storeMs: number;
+  readonly agentMs: number;
+}
+
+/** When a restore was committed, by the store's clock. */
+export interface CommitTime {
+  readonly atMs: number;
+  /** How long the write of the record took. */
+  readonly delayMs: number;
+}
+
+/** If the agent has missed several restores, its writes were lost from the first of them on. */
+export async function findCommitTime(
   objects: ObjectStore,
-  newest: GenerationRecord | undefined,
+  cluster: string,
   localGeneration: number,
-): Promise<Commit | undefined> {
-  const node = tryReadNodeId(nodeDir);
-  if (node === undefined) return undefined;
-  // If the agent has missed several restores, its writes were lost from the first of them on.
+  newest?: GenerationRecord,
+): Promise<CommitTime | undefined> {
   const next = localGeneration + 1;
   const record = newest?.generation === next ? newest : ((await tryReadRecord(objects, cluster, next)) ?? newest);
   if (record === undefined) return undefined;
-  const isLeftBehind = isMarkedLeftBehind(nodeDir);
-  const storeNowMs = await objects.now();
-  if (!isLeftBehind && storeNowMs - record.atMs < HEARD_WITHIN_MS) return undefined;
-
-  const nowMs = wallMs?.() ?? storeNowMs;
-  const atMs = record.atMs + nowMs - storeNowMs;
   const storedAtMs = (await objects.head(generationKey(cluster, record.generation)))?.modifiedAtMs ?? record.atMs;
   const delayMs = storedAtMs - record.atMs;
-  const heardByMs = atMs + (delayMs > 0 && delayMs <= COMMIT_DELAY_MS_MAX ? delayMs : 0) + HEARD_WITHIN_MS;
-  return { node, atMs, heardByMs, nowMs, isLeftBehind };
+  return { atMs: record.atMs, delayMs: delayMs > 0 && delayMs <= COMMIT_DELAY_MS_MAX ? delayMs : 0 };
+}
+
+/** Returns undefined if the agent cannot have late rows, as in any restore that goes as planned. */
+export function missedCommitOf(nodeDir: string, commit: CommitTime, now: Clocks): Commit | undefined {
+  const node = tryReadNodeId(nodeDir);
+  const isLeftBehind = isMarkedLeftBehind(nodeDir);
+  if (node === undefined || (!isLeftBehind && now.storeMs - commit.atMs < HEARD_WITHIN_MS)) return undefined;
+  const atMs = commit.atMs + now.agentMs - now.storeMs;
+  return { node, atMs, heardByMs: atMs + commit.delayMs + HEARD_WITHIN_MS, nowMs: now.agentMs, isLeftBehind };
 }
 
 /** A damaged identity must not block the restore. */

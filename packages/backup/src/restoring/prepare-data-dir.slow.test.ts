@@ -213,23 +213,20 @@ describe("a node whose generation was rolled back", () => {
       list: async (prefix, range) => delay(20).then(async () => objects.list(prefix, range)),
     };
     expect(await start("straggler", { store, lookWithinMs: 1 })).toBe(1);
-    const ended = await new Promise((onSuperseded, onFailed) => {
+    const ended = await new Promise((onRestore, onFailed) => {
       const watch = new GenerationWatch({
         objects: store,
         cluster: { name: "iad", generation: 1 },
-        nodeDir: dirOf("straggler"),
         whyUnread: "slow",
         others: () => 1,
         checkOwnership: async () => "own",
-        assertCouldStart: async () => undefined,
-        awaitTurn: async () => true,
-        onSuperseded,
+        onRestore,
         onFailed,
       });
       onTestFinished(() => watch.close());
     });
-    expect(ended).toMatchObject({ code: "generation-over" });
-    expect(await start("straggler", { store, lookWithinMs: 1 })).toBe(2);
+    expect(ended).toMatchObject({ generation: 2 });
+    expect(await start("straggler", { store })).toBe(2);
     expect(salvaged()).toContain("late");
   });
 

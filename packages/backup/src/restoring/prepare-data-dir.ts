@@ -6,7 +6,7 @@
  *   2. Choose checkpoints that lose no write, or copy from the seeds.         restore-generation.ts
  *   3. Leave out the checkpoints that the members would reject.               trust.ts
  *   4. Download, verify and merge the chosen checkpoints.                     restore-chains.ts
- *   5. Keep what must survive from the old data, and swap the directories.    rebuild-data-dir.ts
+ *   5. Keep what must survive from the old data, and swap the directories.    stage.ts
  *   6. If the backup is damaged, wait and try again.                          wait-for-restorable.ts
  */
 import { existsSync } from "node:fs";
@@ -27,8 +27,8 @@ import {
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
-import { takeGenerationOverMarker } from "./generation-over-marker.ts";
-import { replaceOldGeneration, restoreEmptyNode } from "./restore-generation.ts";
+import { stageGeneration } from "./restore-generation.ts";
+import { adoptStage } from "./stage.ts";
 import type { StartOptions } from "./start-options.ts";
 
 const FIRST_GENERATION = 1;
@@ -93,8 +93,12 @@ async function startWithStore(
   }
   // If the restore fails, the node must not start with its older data.
   node.attemptedGeneration = toRestore.generation;
-  if (localGeneration === undefined) await restoreEmptyNode(start, objects, toRestore);
-  else await replaceOldGeneration(start, objects, toRestore, localGeneration);
+  const stage = await stageGeneration(start, objects, toRestore, localGeneration);
+  if (stage !== undefined) {
+    const adopted = await adoptStage(start, stage, toRestore.operatorRestore);
+    start.onAdopted?.(adopted, toRestore);
+  }
+  if (stage?.newest === undefined) start.say("this node starts empty: it copies everything from the other members", {});
   return toRestore.generation;
 }
 
@@ -110,15 +114,12 @@ class StartingNode {
   readonly #start: StartOptions;
   /** The generation of the node's database, if it has one. */
   readonly localGeneration: number | undefined;
-  /** Whether the previous process exited because it learned that the cluster was restored. */
-  readonly #expectsNewGeneration: boolean;
   /** The caller sets this when it begins to restore a generation. It stays set if that attempt fails. */
   attemptedGeneration: number | undefined;
 
   constructor(start: StartOptions) {
     this.#start = start;
     this.localGeneration = generationIn(start.databasePath ?? join(start.nodeDir, DATABASE_FILE));
-    this.#expectsNewGeneration = takeGenerationOverMarker(start.nodeDir);
   }
 
   get isEmpty(): boolean {
@@ -139,7 +140,7 @@ class StartingNode {
   /** How long to wait for the store to name the current generation. Undefined means no limit. */
   storeTimeoutMs(isFirstAttempt: boolean): number | undefined {
     // The usual restart: the node's data seems current, so the configured timeout applies.
-    if (this.hasUsableData && !this.#expectsNewGeneration) return this.#start.lookWithinMs;
+    if (this.hasUsableData) return this.#start.lookWithinMs;
 
     // A hanging store takes minutes to fail, so a node that needs data turns to its seeds sooner.
     // It does so only once, so that a slow store can still restore a lost region.

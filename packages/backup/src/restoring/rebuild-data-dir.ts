@@ -1,10 +1,4 @@
-/**
- * Builds a new data directory from checkpoints that the caller has chosen, and swaps it with the old directory. The old
- * directory is kept under a new name ("quarantined"), such as `node.replaced-by-generation-3`.
- *
- * The old database may be damaged, so the steps that read it only log their failures.
- */
-import { existsSync } from "node:fs";
+/** Builds a new data directory beside the old one, from checkpoints that the caller has chosen. */
 import { dirname, join } from "node:path";
 import { AppError, parseHoldings } from "@patina/base";
 import {
@@ -12,25 +6,22 @@ import {
   chainBytes,
   type FetchedDelta,
   type GenerationRecord,
-  type Manifest,
   type ObjectStore,
-  type OnProgress,
   readChain,
-  restoreDataDir,
+  stageDataDir,
 } from "@patina/checkpoint";
-import { describeImage, generationIn } from "@patina/database";
-import { carryOver } from "./carry-over.ts";
-import { type OldData, noteRevertedRows } from "./reverted-rows.ts";
+import { describeImage } from "@patina/database";
 import { salvageReadable } from "../salvage/salvage-readable.ts";
 import { applyAndVerifyChain, mergeBranches, rescueTrustedWrites, withTemporaryRestore } from "./restore-chains.ts";
+import type { Restored } from "./restore-event.ts";
 import type { Say, StartOptions } from "./start-options.ts";
 import { tipOf, type TrustedChainSearch } from "./trust.ts";
 
-export interface RebuildDataDirOptions extends OldData, Pick<StartOptions, "onRestored"> {
+export interface RebuildDataDirOptions extends Pick<StartOptions, "nodeDir" | "say" | "onProgress"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
-  /** The record of an operator's restore, if any. The database gets the record's generation, not the checkpoint's. */
-  readonly operatorRestore?: GenerationRecord;
+  /** The operator's restore, if the first branch is its initial checkpoint. The database gets its generation. */
+  readonly operatorRestore?: Pick<GenerationRecord, "generation" | "floor" | "refused">;
   /** This agent's search for trusted branches, which remembers the checkpoints that it has refused. */
   readonly guard?: TrustedChainSearch;
   /**
@@ -38,56 +29,31 @@ export interface RebuildDataDirOptions extends OldData, Pick<StartOptions, "onRe
    * is then no `guard`, and this field has the ids that the search refused.
    */
   readonly refused?: readonly string[];
-  /** If set, the old database's rows that this checkpoint lacks are saved to `salvage.ndjson` in the old directory. */
-  readonly fence?: Manifest | undefined;
-  /** The restore that began the generation. Unlike `operatorRestore`, it is also set for a later checkpoint. */
-  readonly began?: GenerationRecord | undefined;
-  readonly onProgress?: OnProgress;
 }
 
-/** Replaces the data directory. Returns the new path of the old directory, if there was one. */
-export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<string | undefined> {
-  const { objects, nodeDir, branches, operatorRestore, fence, say, onProgress } = options;
-  const [mainBranch] = branches;
-  const newest = tipOf(mainBranch);
-  const generation = operatorRestore?.generation ?? newest.generation;
-  const bytes = chainBytes(branches.flat());
-  say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes, branches: branches.length });
+export interface Rebuilt {
+  readonly directory: string;
+  /** The checkpoint that the database was built from. Undefined if the directory has no database. */
+  readonly newest: Restored["newest"] | undefined;
+  /** Whether that is the checkpoint which an operator chose. */
+  readonly isInitial: boolean;
+}
 
-  const { quarantine } = await restoreDataDir({
+export async function rebuildDataDir(options: RebuildDataDirOptions): Promise<Rebuilt> {
+  const { objects, nodeDir, branches, operatorRestore, say, onProgress } = options;
+  const [chain] = branches;
+  const { id, takenAtMs, generation: takenIn } = tipOf(chain);
+  const generation = operatorRestore?.generation ?? takenIn;
+  const bytes = chainBytes(branches.flat());
+  say("this node starts from a checkpoint", { checkpoint: id, generation, bytes, branches: branches.length });
+  const directory = await stageDataDir({
     objects,
-    chain: mainBranch,
+    chain,
     dataDir: nodeDir,
-    replace: true,
-    quarantineName: quarantineNameIn(nodeDir, generation),
-    // An interrupted restore may have left a finished database. Reuse that database if it has the right generation.
-    isDone: (newDatabase) => generationIn(newDatabase) === generation,
-    prepare: async (newDatabase, deltas) => {
-      await buildDatabase(options, newDatabase, deltas);
-      await carryOver({ nodeDir, say, record: options.began, nowMs: await objects.now() }, newDatabase);
-      if (fence !== undefined) noteRevertedRows(options, fence, options.began);
-    },
+    prepare: async (newDatabase, deltas) => buildDatabase(options, newDatabase, deltas),
     ...(onProgress === undefined ? {} : { onProgress }),
   });
-  if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
-  options.onRestored?.({ newest, operatorRestore });
-  return quarantine;
-}
-
-/**
- * Returns an unused suffix for the old data directory. If an earlier restore into the same generation has taken the
- * usual suffix, `-2`, `-3` and so on is appended.
- */
-export function quarantineNameIn(nodeDir: string, generation: number): string {
-  const name = quarantineName(generation);
-  for (let n = 1; ; n++) {
-    const candidate = n === 1 ? name : `${name}-${n}`;
-    if (!existsSync(`${nodeDir}.${candidate}`)) return candidate;
-  }
-}
-
-export function quarantineName(generation: number): string {
-  return `replaced-by-generation-${generation}`;
+  return { directory, newest: { id, takenAtMs }, isInitial: operatorRestore !== undefined };
 }
 
 /** Builds the database in the file `image`, which initially holds the first branch's full checkpoint. */

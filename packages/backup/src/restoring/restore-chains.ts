@@ -45,7 +45,7 @@ export function applyAndVerifyChain(
   imagePath: string,
   chain: readonly Manifest[],
   deltas: readonly FetchedDelta[],
-  newGeneration: GenerationRecord | undefined,
+  newGeneration: Pick<GenerationRecord, "generation" | "floor"> | undefined,
   isTest = false,
 ): void {
   const [base] = chain;

@@ -1,5 +1,5 @@
 /**
- * Brings a starting agent into its cluster's current generation. The agent restores that generation's checkpoints, or
+ * Builds the stage that brings an agent into its cluster's current generation. The agent restores that generation's checkpoints, or
  * the initial checkpoint from which an operator began the generation. Otherwise it starts empty, and copies from its
  * seeds.
  *
@@ -23,59 +23,71 @@ import {
   newestUnlessFutureDated,
   noteLostWrites,
   type ObjectStore,
-  quarantineDataDir,
   readChain,
   readManifest,
+  stageEmptyDataDir,
   tryReadManifest,
 } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { whyUnreachable } from "@patina/system";
-import { findMissedCommit } from "./late-rows.ts";
-import { type OldData, noteRevertedRows } from "./reverted-rows.ts";
-import { OWN_FILES } from "./carry-over.ts";
-import { quarantineNameIn, rebuildDataDir, type RebuildDataDirOptions } from "./rebuild-data-dir.ts";
+import { findCommitTime } from "./late-rows.ts";
+import { rebuildDataDir, type RebuildDataDirOptions, type Rebuilt } from "./rebuild-data-dir.ts";
+import { timestampFloorOf } from "./restore-chains.ts";
+import { clocksOf, type Stage } from "./stage.ts";
 import type { StartOptions } from "./start-options.ts";
 import { tipOf, TrustedChainSearch } from "./trust.ts";
 
-/** Prepares a node that has no data. An operator may have only just opened the current generation. */
-export async function restoreEmptyNode(
-  start: StartOptions,
-  objects: ObjectStore,
-  current: CurrentGeneration,
-): Promise<void> {
-  if ((await restoreGeneration(start, objects, current)) === "restored") return;
-  start.say("this node starts empty: it copies everything from the other members", {});
+/** A restore that an operator's command has uploaded, but not yet committed. */
+export interface PlannedRestore {
+  readonly generation: number;
+  readonly checkpoint: string;
+  readonly refused?: string[] | undefined;
 }
 
-/**
- * Replaces the data of a node whose generation has ended. The rows that the new generation lacks are saved to a file.
- */
-export async function replaceOldGeneration(
+/** `localGeneration` is that of the node's database. Without one, returns undefined if there is nothing to restore. */
+export async function stageGeneration(
   start: StartOptions,
   objects: ObjectStore,
   current: CurrentGeneration,
-  localGeneration: number,
-): Promise<void> {
+  localGeneration: number | undefined,
+): Promise<Stage | undefined> {
   const { cluster, nodeDir, say } = start;
   const { generation, operatorRestore } = current;
-  say("this node's data belongs to a generation that has ended", {
-    present: localGeneration,
-    now: generation,
-    reason: operatorRestore?.reason ?? "",
-  });
+  const clocks = await clocksOf(start, objects);
+  if (localGeneration === undefined) {
+    const rebuilt = await restoreGeneration(start, objects, current);
+    return rebuilt && { ...rebuilt, generation, clocks };
+  }
+  const reason = operatorRestore?.reason ?? "";
+  say("this node's data belongs to a generation that has ended", { present: localGeneration, now: generation, reason });
   // A generation that began empty has nothing to compare the old data with.
   const restorePointId = operatorRestore?.manifestId;
-  const restorePoint = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
-  const replacing = {
-    ...start,
-    missedCommit: await findMissedCommit(start, objects, operatorRestore, localGeneration),
+  const fence = restorePointId === null ? undefined : await readRestorePoint(objects, cluster, restorePointId);
+  const commit = await findCommitTime(objects, cluster, localGeneration, operatorRestore);
+  const rebuilt = (await restoreGeneration(start, objects, current, fence)) ?? {
+    directory: await stageEmptyDataDir(nodeDir),
+    newest: undefined,
+    isInitial: false,
   };
-  if ((await restoreGeneration(replacing, objects, current, restorePoint)) === "restored") return;
+  return { ...rebuilt, generation, clocks, fence, commit };
+}
 
-  // Had `restoreGeneration` succeeded, it would have noted the reverted rows and moved the old data. Do both here.
-  if (restorePoint !== undefined) noteRevertedRows(replacing, restorePoint, operatorRestore, { startsEmpty: true });
-  const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
-  say("this node starts empty; its old data directory was moved", { quarantine });
+/** The stage's timestamp floor is provisional, because the commit sets the real one. */
+export async function stagePlannedRestore(
+  start: StartOptions,
+  objects: ObjectStore,
+  { generation, checkpoint, refused }: PlannedRestore,
+  localGeneration: number,
+): Promise<Stage> {
+  const [clocks, chain, commit] = await Promise.all([
+    clocksOf(start, objects),
+    readChain(objects, start.cluster, checkpoint),
+    generation > localGeneration + 1 ? findCommitTime(objects, start.cluster, localGeneration) : undefined,
+  ]);
+  const fence = tipOf(chain);
+  const operatorRestore = { generation, refused, floor: String(timestampFloorOf(fence, Math.floor(clocks.storeMs))) };
+  const rebuilt = await rebuildDataDir({ ...start, objects, branches: [chain], operatorRestore });
+  return { ...rebuilt, generation, clocks, fence, commit, isPlanned: true };
 }
 
 /**
@@ -91,10 +103,11 @@ async function readRestorePoint(objects: ObjectStore, cluster: string, id?: stri
   });
 }
 
-type Outcome = "restored" | "start-empty";
+/** Undefined if the node has to start empty. */
+type Outcome = Rebuilt | undefined;
 
 interface Restore {
-  readonly start: StartOptions & OldData;
+  readonly start: StartOptions;
   readonly objects: ObjectStore;
   /** Knows which checkpoints have proved to be damaged. */
   readonly search: ChainSearch;
@@ -104,15 +117,11 @@ interface Restore {
   readonly operatorRestore: GenerationRecord | undefined;
   /** The time by the store's clock. */
   readonly nowMs: number;
-  readonly fence: Manifest | undefined;
 }
 
-/**
- * Restores the given generation, unless the result is "start-empty". If the checkpoint `fence` is given, the old
- * database's rows that `fence` lacks are saved to a file. `fence` does not affect what is restored.
- */
+/** `fence` is set if the node has old data to compare with that checkpoint. */
 async function restoreGeneration(
-  start: StartOptions & OldData,
+  start: StartOptions,
   objects: ObjectStore,
   { generation, operatorRestore }: CurrentGeneration,
   fence?: Manifest,
@@ -131,14 +140,14 @@ async function restoreGeneration(
   // An old database's leases can be carried over only into a restored database.
   const keepsLeases = fence !== undefined && operatorRestore?.keepLeased === true;
   const isConfiguredToCopy = !start.bootstrap && !keepsLeases;
-  if (isConfiguredToCopy && mayCopyFromSeeds) return "start-empty";
+  if (isConfiguredToCopy && mayCopyFromSeeds) return undefined;
 
-  const restore = { start, objects, operatorRestore, nowMs, fence, search, mayCopyFromSeeds };
+  const restore = { start, objects, operatorRestore, nowMs, search, mayCopyFromSeeds };
   try {
     return await restoreFromStore(restore);
   } catch (thrown) {
     await rethrowUnlessSeedHasData(restore, thrown);
-    return "start-empty";
+    return undefined;
   }
 }
 
@@ -147,21 +156,13 @@ async function restoreGeneration(
  * restores the initial checkpoint. Throws `checkpoint-damaged` if damage prevents a restore.
  */
 async function restoreFromStore(restore: Restore): Promise<Outcome> {
-  const { start, objects, operatorRestore, fence } = restore;
+  const { start, objects, operatorRestore } = restore;
   const trustedSearch = await onlyTrusted(restore);
   for (let chains = await trustedSearch.next(); chains !== undefined; chains = await trustedSearch.next()) {
     await requireNoLossOrRunningSeed(restore, chains);
     try {
       const orderedChains = initialCheckpointFirst(chains, operatorRestore);
-      await rebuildDataDir({
-        ...start,
-        objects,
-        ...orderedChains,
-        fence,
-        began: operatorRestore,
-        guard: trustedSearch,
-      });
-      return "restored";
+      return await rebuildDataDir({ ...start, objects, ...orderedChains, guard: trustedSearch });
     } catch (thrown) {
       trustedSearch.ruleOutOrRethrow(chains, thrown);
     }
@@ -169,10 +170,9 @@ async function restoreFromStore(restore: Restore): Promise<Outcome> {
 
   await requireNoLoss(restore, []);
 
-  if (operatorRestore === undefined || operatorRestore.manifestId === null) return "start-empty";
-  const options = { ...start, objects, operatorRestore, fence, refused: trustedSearch.refusedIds };
-  await rebuildFromInitialCheckpoint(options, operatorRestore.manifestId);
-  return "restored";
+  if (operatorRestore === undefined || operatorRestore.manifestId === null) return undefined;
+  const options = { ...start, objects, operatorRestore, refused: trustedSearch.refusedIds };
+  return rebuildFromInitialCheckpoint(options, operatorRestore.manifestId);
 }
 
 async function onlyTrusted({ start, objects, search, nowMs, operatorRestore }: Restore): Promise<TrustedChainSearch> {
@@ -213,20 +213,15 @@ function initialCheckpointFirst(
 async function rebuildFromInitialCheckpoint(
   options: Omit<RebuildDataDirOptions, "branches"> & Pick<StartOptions, "cluster">,
   id: string,
-): Promise<void> {
+): Promise<Rebuilt> {
   const { objects, cluster } = options;
-  // Both calls of `throwIfDataLoss` always throw, because their lists of losses are not empty.
   if ((await objects.head(manifestKey(cluster, id))) === undefined)
-    throwIfDataLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
+    throw dataLossError(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    await rebuildDataDir({
-      ...options,
-      began: options.operatorRestore,
-      branches: [await readChain(objects, cluster, id)],
-    });
+    return await rebuildDataDir({ ...options, branches: [await readChain(objects, cluster, id)] });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
-    throwIfDataLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
+    throw dataLossError(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
   }
 }
 
@@ -239,7 +234,8 @@ async function requireNoLoss({ start, objects, search }: Restore, restored: read
       start.say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
     );
   }
-  throwIfDataLoss(start.cluster, losses);
+  const [first, ...others] = losses;
+  if (first !== undefined) throw dataLossError(start.cluster, [first, ...others]);
 }
 
 /**
@@ -262,10 +258,9 @@ async function rethrowUnlessSeedHasData({ start, mayCopyFromSeeds }: Restore, th
   start.onDamaged?.(thrown.message);
 }
 
-function throwIfDataLoss(cluster: string, losses: readonly Damaged[]): void {
+function dataLossError(cluster: string, losses: readonly [Damaged, ...Damaged[]]): AppError {
   const [first] = losses;
-  if (first === undefined) return;
-  throw new AppError(
+  return new AppError(
     "checkpoint-damaged",
     `the newest state of ${cluster} cannot be restored: ${first.checkpoint} is damaged: ${first.reason}`,
     { hint: remedyForLoss(cluster), details: { damaged: losses.map(({ checkpoint }) => checkpoint) } },

@@ -14,19 +14,19 @@ export const STORE_CHECK_WITHIN_MS = 15_000;
 
 /** Returns every reason why the agent could not restore, so that the operator can fix them all at once. */
 export async function findRestoreObstacles(
-  { options, assertCouldStart }: BackupContext,
+  { options }: BackupContext,
   { checkpoint, bytes }: Body<Api["checkRestore"]>,
 ): Promise<AppError[]> {
   const outcomes = await Promise.allSettled([
     withStoreTimeout(assertCanRead(options, checkpoint), STORE_CHECK_WITHIN_MS, options.objects),
     // The new data directory is built beside the old one.
     assertDiskSpace(dirname(resolve(options.nodeDir)), bytes),
-    assertCouldStart(),
+    options.assertCouldReopen(),
   ]);
   return outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [asAppError(outcome.reason)] : []));
 }
 
-/** Opens the store afresh, because the running agent may have cached a key that its next start cannot read. */
+/** Opens the store afresh, because the running agent may have cached a key that it cannot read again. */
 async function assertCanRead(
   { openAfresh, claimant, database }: BackupContext["options"],
   checkpoint: string | undefined,

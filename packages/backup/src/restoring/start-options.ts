@@ -1,7 +1,7 @@
 /** The settings and callbacks that a starting agent passes to `prepareDataDir`. */
-import type { Claimant, ObjectStore, OnProgress } from "@patina/checkpoint";
+import type { Claimant, CurrentGeneration, ObjectStore, OnProgress } from "@patina/checkpoint";
 import type { Wait } from "@patina/data-dir";
-import type { Restored } from "./restore-event.ts";
+import type { Adopted } from "./stage.ts";
 
 /** Writes a line to the agent's log. */
 export type Say = (message: string, details: Readonly<Record<string, string | number>>) => void;
@@ -40,7 +40,8 @@ export interface StartOptions {
   readonly wallMs?: () => number;
   /** Called if the node starts without having read the store. */
   readonly onUnread?: (reason: string) => void;
-  readonly onRestored?: (restored: Restored) => void;
+  /** Called after the data directory has been replaced. */
+  readonly onAdopted?: (adopted: Adopted, current: CurrentGeneration) => void;
   /** Called if the newest state cannot be restored, so that the node copies from a member. */
   readonly onDamaged?: (reason: string) => void;
   /** Called if the node cannot start yet, and will retry. */

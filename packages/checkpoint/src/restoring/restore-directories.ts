@@ -40,7 +40,7 @@ export async function assertReplaceable(
 }
 
 /** Deletes the directories that earlier restores left behind, apart from the path `except`. */
-export async function discardLeftovers(dataDir: string, except: string): Promise<void> {
+export async function discardLeftovers(dataDir: string, except: string | undefined): Promise<void> {
   for (const infix of [BUILDING, READY]) {
     for (const id of await leftoverCheckpointIds(dataDir, infix)) {
       const path = `${dataDir}${infix}${id}`;

@@ -15,7 +15,7 @@ import { chunkKey } from "../manifest/keys.ts";
 import type { Manifest } from "../manifest/manifest.ts";
 import { MemoryObjectStore } from "../memory/memory-object-store.ts";
 import type { ObjectStore } from "../object-store.ts";
-import { finishInterruptedRestore, restoreDataDir, type RestoreDataDir, quarantineDataDir } from "./restore.ts";
+import { finishInterruptedRestore, restoreDataDir, type RestoreDataDir, publishStage, stageEmptyDataDir, withdrawStage } from "./restore.ts";
 import { takeCheckpoint } from "../taking/take.ts";
 import { sampleFacts, writeSampleImage } from "../testing/sample.ts";
 
@@ -210,10 +210,21 @@ describe("a restore killed at any step", () => {
 describe("replacing a data directory by its files to keep", () => {
   test("leaves these files and nothing else", async () => {
     await writeOld(["state.db", "node.json"]);
-    expect(await quarantineDataDir(dataDir, "before", ["node.json", "peers.json"])).toBe(`${dataDir}.before`);
+    const stage = await stageEmptyDataDir(dataDir);
+    await writeFile(join(stage, "node.json"), "old");
+    const { quarantine } = await publishStage(stage, { dataDir, quarantineName: "before", replace: true });
+    expect(quarantine).toBe(`${dataDir}.before`);
     expect(await readdir(dataDir)).toEqual(["node.json"]);
     expect((await readdir(`${dataDir}.before`)).sort()).toEqual(["node.json", "state.db"]);
     expect((await readdir(home)).filter((name) => name.includes(".anew"))).toEqual([]);
+  });
+
+  test("can be withdrawn", async () => {
+    await writeOld(["state.db", "node.json"]);
+    const before = await readdir(home);
+    await publishStage(await stageEmptyDataDir(dataDir), { dataDir, quarantineName: "before", replace: true });
+    await withdrawStage(dataDir, `${dataDir}.before`);
+    expect([await readdir(home), (await readdir(dataDir)).sort()]).toEqual([before, ["node.json", "state.db"]]);
   });
 
   test("loses none of them if killed between its renames, and changes nothing if killed before", async () => {

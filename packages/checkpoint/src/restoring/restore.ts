@@ -5,14 +5,16 @@
  * state survives:
  *
  *   Directory             Content                        If the process is killed at this stage
- *   <dir>.restore-<id>    the new state, being built     the old state stays, and the next restore resumes the work
+ *   <dir>.restore-<id>    the new state, being built     the old state stays, and the next restore resumes the download
  *   <dir>.restored-<id>   the new state, complete        the old state stays
  *   <dir>.<quarantine>    the old state, moved aside     `finishInterruptedRestore` moves the new state into place
  *   <dir>.anew            a fresh, almost empty state    `finishInterruptedRestore` moves it into place
  *
+ * Building changes nothing outside its own directory, the _stage_, so an agent can do it while it serves.
+ *
  * The data directory must not be a mount point, because a mount point cannot be renamed.
  */
-import { copyFile, rename, unlink, writeFile } from "node:fs/promises";
+import { rename, unlink, writeFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { AppError, asAppError, messageOf, must } from "@patina/base";
 import { whilePinned } from "../gc/pin.ts";
@@ -35,11 +37,11 @@ import {
 } from "./restore-directories.ts";
 
 /**
- * This file exists while the downloaded image is being modified. Such a directory cannot be reused after an
- * interruption.
+ * This file exists from the first change to the downloaded image until the stage is published. Such a directory cannot
+ * be reused after an interruption.
  */
 const ALTERED = "altered";
-/** The suffix of the directory that `quarantineDataDir` prepares, when old data is set aside without a restore. */
+/** The suffix of a new state that is not named after a checkpoint. */
 const ANEW = ".anew";
 
 export interface RestoreDataDir {
@@ -72,60 +74,68 @@ export interface Restored {
   readonly quarantine: string | undefined;
 }
 
-/**
- * Restores the chain, and protects it from pruning meanwhile. If space is short, it throws `disk-full` before
- * downloading anything.
- */
+export type StageDataDir = Pick<RestoreDataDir, "objects" | "chain" | "dataDir" | "prepare" | "onProgress" | "unpack">;
+
+/** Stages the chain, and publishes the stage. */
 export async function restoreDataDir(restore: RestoreDataDir): Promise<Restored> {
-  const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
-  return whilePinned(restore.objects, cluster, id, () => buildAndSwap(restore));
-}
-
-/**
- * Downloads the chain and checks its hashes while an agent still uses `dataDir`. The next restore of that chain resumes
- * from these files, as it does after an interruption.
- */
-export async function downloadAhead(restore: Pick<RestoreDataDir, "objects" | "chain" | "dataDir">): Promise<void> {
-  const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
-  const building = await assertRoomToRestore(restore);
-  await makeDirectory(building);
-  await whilePinned(restore.objects, cluster, id, () => fetchChain(restore, building));
-}
-
-/** Throws `disk-full` if a restore would. Returns the directory that the restore downloads into. */
-export async function assertRoomToRestore({
-  chain,
-  dataDir,
-}: Pick<RestoreDataDir, "chain" | "dataDir">): Promise<string> {
-  const building = `${resolve(dataDir)}${BUILDING}${must(chain.at(-1), "a checkpoint to restore").id}`;
-  await assertDiskSpace(building, chainBytes(chain) - (await bytesIn(building)));
-  return building;
-}
-
-async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {
   const { chain, replace, isDone = () => true, onProgress = ignoreProgress } = restore;
-  const manifest = must(chain.at(-1), "a checkpoint to restore");
   const dataDir = resolve(restore.dataDir);
   const quarantine = `${dataDir}.${restore.quarantineName}`;
-  const total = chainBytes(chain);
-  const report = (phase: "prepare" | "sync" | "quarantine" | "publish" | "done"): void =>
-    onProgress({ phase, done: total, total });
-
   // An interrupted restore may only have lacked its last rename. If it restored the same checkpoint, the work is done.
   const completedId = await finishInterruptedRestore(dataDir);
-  if (completedId === manifest.id && isDone(join(dataDir, DATABASE_FILE)))
+  if (completedId === must(chain.at(-1), "a checkpoint to restore").id && isDone(join(dataDir, DATABASE_FILE)))
     return { quarantine: (await exists(quarantine)) ? quarantine : undefined };
   await assertReplaceable(dataDir, quarantine, { replace });
+  const total = chainBytes(chain);
+  const stage = await stageDataDir(restore);
+  return publishStage(stage, restore, (phase) => onProgress({ phase, done: total, total }));
+}
 
-  const building = `${dataDir}${BUILDING}${manifest.id}`;
-  const ready = `${dataDir}${READY}${manifest.id}`;
-  await discardLeftovers(dataDir, building);
-  await assertDiskSpace(building, total - (await bytesIn(building)));
-  await makeDirectory(building);
-  await build(restore, building, report);
-  // Check again, because the directories may have changed during the download.
-  await assertReplaceable(dataDir, quarantine, { replace });
-  await move(building, ready);
+/**
+ * Builds the new state beside `dataDir`, which an agent may be using, and returns its directory. The chain is protected
+ * from pruning meanwhile. If space is short, it throws `disk-full` before downloading anything.
+ */
+export async function stageDataDir(restore: StageDataDir): Promise<string> {
+  const { chain, objects, onProgress = ignoreProgress } = restore;
+  const { id, cluster } = must(chain.at(-1), "a checkpoint to restore");
+  const dataDir = resolve(restore.dataDir);
+  const stage = `${dataDir}${BUILDING}${id}`;
+  const total = chainBytes(chain);
+  await discardLeftovers(dataDir, (await exists(join(stage, ALTERED))) ? undefined : stage);
+  await assertDiskSpace(stage, total - (await bytesIn(stage)));
+  await makeDirectory(stage);
+  const report = (phase: "prepare" | "sync"): void => onProgress({ phase, done: total, total });
+  await whilePinned(objects, cluster, id, async () => build(restore, stage, report));
+  return stage;
+}
+
+/** Creates a stage without a database, and returns its directory. */
+export async function stageEmptyDataDir(dataDir: string): Promise<string> {
+  const stage = resolve(dataDir) + ANEW;
+  await discardStages(dataDir);
+  await makeDirectory(stage);
+  return stage;
+}
+
+/** Deletes all stages, finished or not. Call it only while `dataDir` has data, or after `finishInterruptedRestore`. */
+export async function discardStages(dataDir: string): Promise<void> {
+  await discardLeftovers(resolve(dataDir), undefined);
+  await removeTree(resolve(dataDir) + ANEW);
+}
+
+/** Moves any old state to quarantine, and the stage into its place. The caller may have added files to the stage. */
+export async function publishStage(
+  stage: string,
+  target: Pick<RestoreDataDir, "dataDir" | "quarantineName" | "replace">,
+  report: (phase: "quarantine" | "publish" | "done") => void = () => undefined,
+): Promise<Restored> {
+  const dataDir = resolve(target.dataDir);
+  const quarantine = `${dataDir}.${target.quarantineName}`;
+  await assertReplaceable(dataDir, quarantine, target);
+  await unlessAbsent(unlink(join(stage, ALTERED)));
+  await syncTree(stage);
+  const ready = dataDir + stage.slice(dataDir.length).replace(BUILDING, READY);
+  if (ready !== stage) await move(stage, ready);
   report("quarantine");
   const hasOldData = (await namesIn(dataDir)).length > 0;
   if (hasOldData) await move(dataDir, quarantine);
@@ -136,20 +146,30 @@ async function buildAndSwap(restore: RestoreDataDir): Promise<Restored> {
 }
 
 /**
+ * Brings the quarantined state back, and deletes the one that has replaced it, in which no client must have written.
+ * `dataDir` may be missing, if `publishStage` failed at its last step.
+ */
+export async function withdrawStage(dataDir: string, quarantine: string): Promise<void> {
+  const dataPath = resolve(dataDir);
+  if (await exists(dataPath)) {
+    await removeTree(dataPath + ANEW);
+    await move(dataPath, dataPath + ANEW);
+  }
+  await move(quarantine, dataPath);
+  await discardStages(dataPath);
+}
+
+/**
  * Fetches everything before anything is altered, so that the next restore can reuse the files of an interrupted one.
  * After an interruption while the image was being altered, the next restore starts over.
  */
 async function build(
-  restore: RestoreDataDir,
+  restore: StageDataDir,
   building: string,
   report: (phase: "prepare" | "sync") => void,
 ): Promise<void> {
   const { prepare } = restore;
   const image = join(building, DATABASE_FILE);
-  if (await exists(join(building, ALTERED))) {
-    await removeTree(building);
-    await makeDirectory(building);
-  }
   try {
     const deltas = await fetchChain(restore, building);
     report("prepare");
@@ -157,7 +177,6 @@ async function build(
     await syncPath(building); // The marker file must reach the disk before any change to the image does.
     await prepare(image, deltas);
     for (const { path } of deltas) await unlink(path);
-    await unlink(join(building, ALTERED));
     report("sync");
     await syncTree(building);
   } catch (thrown) {
@@ -170,7 +189,7 @@ async function build(
 }
 
 /**
- * Finishes a restore, or a call of `quarantineDataDir`, that was killed after the old directory had been moved away.
+ * Finishes a restore that was killed after the old directory had been moved away.
  * Must run before anything is written to a data directory: an agent would otherwise take the missing directory for a
  * first start. Returns the id of the checkpoint that it moved into place, if any.
  */
@@ -181,28 +200,6 @@ export async function finishInterruptedRestore(dataDir: string): Promise<string 
   if (id !== undefined) await move(`${dataPath}${READY}${id}`, dataPath);
   else if (await exists(dataPath + ANEW)) await move(dataPath + ANEW, dataPath);
   return id;
-}
-
-/**
- * Moves a data directory to quarantine, and puts a new one in its place with copies of the files in `keep`. Returns the
- * path of the quarantine.
- */
-export async function quarantineDataDir(
-  dataDir: string,
-  quarantineName: string,
-  keep: readonly string[],
-): Promise<string> {
-  const dataPath = resolve(dataDir);
-  const quarantine = `${dataPath}.${quarantineName}`;
-  const freshDirectory = dataPath + ANEW;
-  await assertReplaceable(dataPath, quarantine, { replace: true });
-  await removeTree(freshDirectory); // An interrupted call may have left it.
-  await makeDirectory(freshDirectory);
-  for (const name of keep) await unlessAbsent(copyFile(join(dataPath, name), join(freshDirectory, name)));
-  await syncTree(freshDirectory);
-  await move(dataPath, quarantine);
-  await move(freshDirectory, dataPath);
-  return quarantine;
 }
 
 /** Renames, and syncs the parent directory, so that the steps reach the disk in order. */

@@ -216,7 +216,7 @@ export const recoveryRoutes = declare({
   checkRestore: {
     at: "POST /v1/restore-checks",
     summary:
-      "Checks whether this agent could restore now: it can read the store, has the disk space, and would start again. Changes nothing.",
+      "Checks whether this agent could restore now: it can read the store, has the disk space, and could reopen. Changes nothing.",
     right: "operate",
     worksDuringRestore: true,
     isRepeatable: true,
@@ -277,13 +277,13 @@ export const recoveryRoutes = declare({
           .object({ generation: z.int(), by: z.string(), reason: z.string(), at: z.string().nullable() })
           .nullable(),
         // Release 0.7.0 warns of an outage if an agent omits this field.
-        takes_turns: z.boolean().optional().describe("Whether this agent keeps serving until its turn to restart."),
+        takes_turns: z.boolean().optional().describe("Whether this agent keeps serving during a restore."),
       }),
     ),
   },
   checkGeneration: {
     at: "POST /v1/generation/check",
-    summary: "Checks now whether a newer generation exists. If so, the agent restarts from it in its turn.",
+    summary: "Checks now whether a newer generation exists. If so, the agent switches to it.",
     right: "operate",
     worksDuringRestore: true,
     isRepeatable: true,

@@ -34,7 +34,7 @@ import {
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.ts";
 import type { DaemonConfig } from "../config/config.ts";
-import { awaitingTurnError } from "../restore-turns.ts";
+import { switchingError } from "../switch/restore-view.ts";
 import { AuthoritiesWatch } from "./authorities-watch.ts";
 import { ExpiryWatch } from "./expiry-watch.ts";
 import { JoinTokens } from "./join-tokens.ts";
@@ -104,7 +104,7 @@ export class Access implements AccessPort {
     };
 
     const commit = async (rows: readonly RowWrite[]): Promise<void> => {
-      if (!driver.replica.may("accept-writes")) throw awaitingTurnError(driver.replica.is("left-behind"));
+      if (!driver.replica.may("accept-writes")) throw switchingError(driver.replica.is("left-behind"));
       return this.#commit(rows);
     };
     const tokenTable = { database: driver.database, rules, commit };

@@ -2,8 +2,8 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6 } from "node:net";
-import { listenError, parseAddress, tryParseAddress } from "@patina/system";
-import { agentConfigSchema, type DaemonConfig } from "./config.ts";
+import { parseAddress } from "@patina/system";
+import { agentConfigSchema } from "./config.ts";
 
 type KeyedAddress = readonly [key: string, address: string];
 
@@ -43,21 +43,4 @@ export async function bindFailure(address: string): Promise<NodeJS.ErrnoExceptio
   } finally {
     socket.close();
   }
-}
-
-/** Throws `port-in-use` or `config-invalid` if the agent that runs with `loaded` could not listen as `next` says. */
-export async function assertCouldListen(next: DaemonConfig, loaded: DaemonConfig): Promise<void> {
-  const current = addressesOf(loaded).map(([, address]) => address);
-  const ownPorts = new Set(current.map((address) => tryParseAddress(address)?.port));
-  for (const [key, address] of addressesOf(next)) {
-    const port = tryParseAddress(address)?.port;
-    if (port === undefined || current.includes(address)) continue;
-    const thrown = await listenFailure(key, address);
-    const isHeldByThisAgent = thrown?.code === "EADDRINUSE" && ownPorts.has(port);
-    if (thrown !== undefined && !isHeldByThisAgent) throw listenError(thrown, key, address);
-  }
-}
-
-function addressesOf(config: DaemonConfig): KeyedAddress[] {
-  return [["gossip.address", config.gossip.address], ["api.address", config.api.address], ...featureAddresses(config)];
 }

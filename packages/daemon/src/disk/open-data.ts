@@ -13,13 +13,14 @@ import {
   refuseForeignDatabase,
   removeLeftovers,
   removeCheckpointTempFiles,
+  type Restored,
   restoreIfNecessary,
 } from "@patina/backup";
+import { discardStages } from "@patina/checkpoint";
 import type { Security } from "@patina/security";
 import { generationIn, type ReplicatedDatabase } from "@patina/database";
-import { type CleanupStack, systemNow } from "@patina/system";
-import type { Logger } from "@patina/telemetry";
-import type { DaemonConfig } from "../config/config.ts";
+import { systemNow } from "@patina/system";
+import type { DaemonParts } from "../daemon-parts.ts";
 import { askGeneration } from "../io/generation-question.ts";
 
 interface OpenedData {
@@ -31,13 +32,15 @@ interface OpenedData {
   readonly generation: number;
   /** The result of checking whether a restore was needed. */
   readonly restoreCheck: Omit<Awaited<ReturnType<typeof restoreIfNecessary>>, "generation">;
+  /** Set if the data has just been restored. */
+  readonly restored: Restored | undefined;
   readonly dataDir: DataDir;
   /** A temporary copy of the database, to be opened in its place. Undefined unless the disk is unwritable. */
   readonly fallbackCopy: FallbackCopy | undefined;
 }
 
 export async function openData(
-  { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: CleanupStack },
+  { config, log, closing, link }: Pick<DaemonParts, "config" | "log" | "closing" | "link">,
   security: Security | undefined,
 ): Promise<OpenedData> {
   const credentials = security?.credentials;
@@ -50,11 +53,19 @@ export async function openData(
   const copyBeforeRestore = await FallbackCopy.ifNecessary(config.node_dir);
   closing.add(async () => copyBeforeRestore?.remove());
 
-  const { generation, ...restoreCheck } = await restoreIfNecessary(config, credentials, log, {
-    location: agentStore?.location, // The store may have moved since the configuration was written.
-    databasePath: copyBeforeRestore?.databasePath,
-    generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
-  });
+  const reopening = link?.reopening;
+  let restored = reopening?.restored;
+  const { generation, ...restoreCheck } = reopening
+    ? { generation: reopening.generation, damageAtStart: undefined, whyUnread: undefined }
+    : await restoreIfNecessary(config, credentials, log, {
+        location: agentStore?.location, // The store may have moved since the configuration was written.
+        databasePath: copyBeforeRestore?.databasePath,
+        generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
+        onAdopted: (adopted, current) => {
+          restored = adopted.restored;
+          link?.onAdopted(adopted, current);
+        },
+      });
 
   // If the copy's generation differs, a restore has just written a new database to the disk. The disk therefore works
   // again, and the copy is outdated, so the copy is not used.
@@ -62,15 +73,17 @@ export async function openData(
     copyBeforeRestore !== undefined && generationIn(copyBeforeRestore.databasePath) === generation
       ? copyBeforeRestore
       : undefined;
-  await refuseForeignDatabase(config, credentials, objects, fallbackCopy?.databasePath);
+  if (reopening?.predecessor === undefined)
+    await refuseForeignDatabase(config, credentials, objects, fallbackCopy?.databasePath);
 
   // `DataDir` locks the directory. With the lock held, remove the files that an earlier process has left behind.
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, fallbackCopy?.databasePath);
   closing.add(() => dataDir.close());
-  await Promise.all([removeLeftovers(dataDir.path), removeCheckpointTempFiles(dataDir.path)]).catch((err: unknown) =>
-    log.warn({ err }, "cannot remove the files of an interrupted checkpoint"),
+  const removals = [removeLeftovers, removeCheckpointTempFiles, discardStages].map(async (it) => it(dataDir.path));
+  await Promise.all(removals).catch((err: unknown) =>
+    log.warn({ err }, "cannot remove the files of an interrupted checkpoint or restore"),
   );
-  return { agentStore, objects, generation, restoreCheck, dataDir, fallbackCopy };
+  return { agentStore, objects, generation, restoreCheck, restored, dataDir, fallbackCopy };
 }
 
 /**

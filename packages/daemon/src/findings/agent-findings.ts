@@ -35,7 +35,7 @@ export function watchFindings(
   { gossip, api }: AddressConfig,
   driver: Pick<
     AgentDriver,
-    "wasLastDialAccepted" | "turns" | "agent" | "members" | "membership" | "replica" | "slowdown" | "database"
+    "wasLastDialAccepted" | "restore" | "agent" | "members" | "membership" | "replica" | "slowdown" | "database"
   >,
   checkpoints: CheckpointMonitors | undefined,
   log: ReportedFindingsOptions["log"],
@@ -56,8 +56,8 @@ export function watchFindings(
       "future-stamps": () =>
         futureStampsFault(driver.database, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
-      "blocked-restore": () => driver.turns.blockedFault,
-      "left-behind": () => driver.turns.leftBehindFault,
+      "blocked-restore": () => driver.restore.blockedFault,
+      "left-behind": () => driver.restore.leftBehindFault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "refused-checkpoint": () => checkpoints?.status.failedAttemptWarning,
       "overwriting-store": () => agentStore?.createOnly.fault, // The store ignores conditional writes.

@@ -8,12 +8,12 @@ import type { AgentDriver } from "../agent-driver.ts";
 import type { Connectivity } from "./lag.ts";
 
 export function connectivityOf(
-  driver: Pick<AgentDriver, "agent" | "turns" | "replica" | "wasLastDialAccepted" | "membership" | "database">,
+  driver: Pick<AgentDriver, "agent" | "restore" | "replica" | "wasLastDialAccepted" | "membership" | "database">,
 ): Connectivity {
   const { agent, membership, database } = driver;
   return {
     isStale: driver.replica.is("stale"),
-    freshness: driver.turns.freshness,
+    freshness: driver.restore.freshness,
     members: agent.members(),
     reachable: agent.reachable(), // Members with an open TCP connection.
     unheard: membership.unheard, // Members whose UDP datagrams are not arriving.

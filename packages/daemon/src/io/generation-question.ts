@@ -2,12 +2,12 @@
  * Asks running members which generation their cluster is in, with an HTTP request to their gossip port. The generation
  * is a number that increases with each restore of the cluster, and members reject data from older generations. A new
  * agent therefore needs the number before it can create its database. During a restore, agents also use the request to
- * take turns.
+ * poll each other.
  */
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
-import { type PeerProgress, TURN_LIMITS } from "@patina/backup";
 import type { ClusterId } from "@patina/base";
+import { type PollAnswer, SWITCH_LIMITS } from "@patina/replication";
 import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
 
@@ -52,44 +52,25 @@ export async function askGeneration(
   return generations.length === 0 ? undefined : Math.max(...generations);
 }
 
-export interface ProgressQuestion {
-  readonly restored: ClusterId;
-  /**
-   * Set if the asking agent has not read `restored` in the store, and only suspects that a generation has followed its
-   * own. It then does not pass the suspicion on.
-   */
-  readonly isSuspicion?: boolean;
-  readonly credentials: Credentials | undefined;
-}
-
-/** The stages that a member of an earlier generation can report. */
-const OLD_STAGES = ["downloading", "waiting", "blocked", "unconfirmed"] as const;
-
-/** Asks a member how far it has got in switching to `restored`. This also makes an unaware member check its store. */
-export async function askProgress(address: string, question: ProgressQuestion): Promise<PeerProgress> {
-  const { restored, isSuspicion = false, credentials } = question;
-  const tls = credentials && new MemberTls(credentials);
-  const headers = isSuspicion ? {} : { [RESTORE_HEADER]: String(restored.generation) };
-  const signal = AbortSignal.timeout(TURN_LIMITS.pollMs);
-  let response: MemberResponse | undefined;
+/** `known` is the highest generation that this agent has read in a store. A member below it checks its own store. */
+export async function pollPeer(
+  address: string,
+  known: ClusterId,
+  credentials: Credentials | undefined,
+): Promise<PollAnswer> {
+  const headers = { [RESTORE_HEADER]: String(known.generation) };
+  const signal = AbortSignal.timeout(SWITCH_LIMITS.pollMs);
   try {
-    response = await ask({ address, cluster: restored.name, tls, signal, headers });
+    const tls = credentials && new MemberTls(credentials);
+    return (await ask({ address, cluster: known.name, tls, signal, headers })) ?? "silent";
   } catch (thrown) {
-    return (thrown as NodeJS.ErrnoException).code === "ECONNREFUSED" ? "exited" : "silent";
+    // A member that is closing its port resets the connections that it has not read yet.
+    const isClosed = ["ECONNREFUSED", "ECONNRESET"].includes((thrown as NodeJS.ErrnoException).code ?? "");
+    return isClosed ? "exited" : "silent";
   }
-  if (response === undefined) return "silent";
-  const { generation, stage } = response;
-  if (stage === "starting") return "exited";
-  if (generation >= restored.generation) return stage === "settled" || stage === "combining" ? stage : "switched";
-  // Such a member may be waiting to join the asking agent's own generation.
-  if (isSuspicion && generation < restored.generation - 1) return "unaware";
-  return OLD_STAGES.find((it) => it === stage) ?? "unaware";
 }
 
-interface MemberResponse {
-  readonly generation: number;
-  readonly stage: string | undefined;
-}
+type MemberResponse = Exclude<PollAnswer, string>;
 
 /** Returns undefined if the response is not from a member of the cluster, and throws if there is none. */
 async function ask(question: Question): Promise<MemberResponse | undefined> {
@@ -97,7 +78,7 @@ async function ask(question: Question): Promise<MemberResponse | undefined> {
   // For example `iad 3`.
   const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(headers[GENERATION_HEADER]?.toString() ?? "") ?? [];
   if (name !== question.cluster) return undefined;
-  return { generation: Number(generation), stage: headers[RESTORE_HEADER]?.toString() };
+  return { generation: Number(generation), progress: headers[RESTORE_HEADER]?.toString() };
 }
 
 /** Throws if the member does not respond. */

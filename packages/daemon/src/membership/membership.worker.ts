@@ -27,8 +27,8 @@ import { SocketBacklog } from "./socket-backlog.ts";
 const port = must(parentPort, "a parent thread");
 const data = workerData as MembershipThreadData;
 
-const { cluster, self, seeds, remembered, config } = data;
-const membership = new Membership({ cluster, self, seeds, remembered, config, rng: new Rng(data.randomSeed) });
+const { self, seeds, config } = data;
+const membership = new Membership({ ...data, rng: new Rng(data.randomSeed) });
 /** Shared memory with the main thread's heartbeat and its current work. */
 const blackBox = new BlackBox(data.blackBox);
 /** Shared memory with the members that the main thread has heard from, and with this thread's byte counts. */

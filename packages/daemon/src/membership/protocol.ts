@@ -15,6 +15,7 @@ export interface MembershipThreadData {
   readonly seeds: readonly string[];
   /** The members that this agent knew when it last ran. */
   readonly remembered: readonly Member[];
+  readonly areRememberedCurrent?: boolean;
   readonly config: MembershipConfig;
   /** Where the socket listens. */
   readonly address: string;

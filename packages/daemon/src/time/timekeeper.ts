@@ -43,14 +43,13 @@ export class Timekeeper {
   readonly #processId = newNodeId();
   readonly #rng = new Rng(newSeed());
   readonly #fallbackAddresses: readonly string[];
-  readonly #stops: Stop[];
+  readonly #releaseClock: Stop = useClock(this.#clock);
   readonly #schedule = new RoundSchedule();
   #isInRound = false;
 
   /** `addresses` are the gossip addresses of seeds and former members. */
   private constructor(addresses: readonly string[]) {
     this.#fallbackAddresses = [...new Set(addresses)];
-    this.#stops = [useClock(this.#clock)];
   }
 
   static async open(addresses: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
@@ -75,13 +74,13 @@ export class Timekeeper {
     setInitialLimit(this.#clock, database, isJoining, certifiedMs);
   }
 
-  /** Starts the periodic rounds. Call it once the agent's driver is running. */
-  run(parts: RunningParts): void {
+  /** Starts the periodic rounds. Call it once the agent's driver is running, and stop them before the driver. */
+  run(parts: RunningParts): Stop {
     this.#checkClockOnClusterEvents(parts);
-    this.#stops.push(everySeconds(1, () => this.#checkClock(parts)));
     // After a long downtime, the last write is old, so the limit on timestamps lies far in the past. Raise the limit to
     // the object store's time. Errors are ignored here, because a separate health warning reports a failing store.
     raiseLimitToStoreTime(this.#clock, parts.objects).catch(() => undefined);
+    return everySeconds(1, () => this.#checkClock(parts));
   }
 
   /** Brings the next round forward when the clock becomes suspect, or when there is a new member to ask. */
@@ -118,7 +117,7 @@ export class Timekeeper {
   }
 
   close(): void {
-    for (const stop of this.#stops.splice(0)) stop();
+    this.#releaseClock();
   }
 
   /** Stops the agent if it started with a future date. Otherwise it updates the limit, and starts any due round. */

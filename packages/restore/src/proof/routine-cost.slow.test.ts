@@ -46,12 +46,10 @@ async function costsWith(manifests: number, mode: "plain" | "encrypted"): Promis
   const objects = await region.open();
   expect((await listCheckpoints(objects, CLUSTER)).length).toBeGreaterThan(manifests);
   const watch = new GenerationWatch({
-    ...{ objects, cluster: { name: CLUSTER, generation: 1 }, nodeDir: region.dir, whyUnread: undefined },
+    ...{ objects, cluster: { name: CLUSTER, generation: 1 }, whyUnread: undefined },
     others: () => 0,
     checkOwnership: async () => "own",
-    assertCouldStart: async () => undefined,
-    awaitTurn: async () => true,
-    onSuperseded: () => expect.unreachable(),
+    onRestore: () => expect.unreachable(),
     onFailed: () => expect.unreachable(),
   });
   watch.close();

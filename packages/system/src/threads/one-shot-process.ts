@@ -89,13 +89,13 @@ export class OneShotProcess<Request> {
   }
 }
 
-/** The entry point of the child process, which performs the agent's one request at low priority. */
-export function serveOneRequest<Request>(perform: (request: Request) => unknown): void {
+/** The entry point of the child process, which performs the agent's one request, at low priority by default. */
+export function serveOneRequest<Request>(perform: (request: Request) => unknown, { isUrgent = false } = {}): void {
   raiseConnectAttemptTimeout();
   lowerHelperThreadPriority();
   becomeExpendable();
   startHeartbeats();
-  lowerThreadPriority();
+  if (!isUrgent) lowerThreadPriority();
   process.once("message", ({ request }: { request: Request }) => {
     // There is only one request, so the reply's ticket number does not matter.
     void replyTo(0, () => perform(request)).then((reply) => process.send?.(reply));

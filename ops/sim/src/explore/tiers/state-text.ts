@@ -9,7 +9,7 @@ const LEFT_OUT = new Set([
   "used",
   "problems",
   "reached",
-  "turns",
+  "restore",
   "turn",
   "databases",
   "revision",

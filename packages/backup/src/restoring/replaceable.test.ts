@@ -1,10 +1,10 @@
-/** Which faults on a host are known to make an agent's next start fail. */
+/** Which faults on a host are known to make an agent's switch to restored data fail. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { checkpointConfigSchema } from "../config.ts";
-import { assertCouldStart } from "./next-start.ts";
+import { assertDataDirReplaceable } from "./replaceable.ts";
 
 let dir: string;
 beforeEach(() => {
@@ -14,14 +14,14 @@ beforeEach(() => {
 afterEach(() => rmSync(dir, { recursive: true }));
 
 async function check(nodeDir: string, checkpoint: object = {}): Promise<void> {
-  return assertCouldStart(async () => ({
+  return assertDataDirReplaceable({
     node_dir: join(dir, nodeDir),
     cluster: { name: "iad" },
     checkpoint: checkpointConfigSchema.parse({ store: "memory:next-start", ...checkpoint }),
-  }));
+  });
 }
 
-test("faults that a start survives are not reported, and the check leaves nothing behind", async () => {
+test("faults that an agent survives are not reported, and the check leaves nothing behind", async () => {
   await check("node", { key_file: join(dir, "missing.json") });
   await check("not/yet/created");
   expect(readdirSync(dir)).toEqual(["node"]);

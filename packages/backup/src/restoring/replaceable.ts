@@ -1,9 +1,6 @@
 /**
- * Predicts whether an agent's next start, which must replace its data directory, is certain to fail for a reason on
- * this host. An agent asks before it exits for a restore, because old data serves clients better than no agent at all.
- *
- * Faults that a start survives are not reported. These include invalid schema files, an unreadable checkpoint key and
- * wrong store credentials.
+ * Predicts whether replacing an agent's data directory, or opening its store again, is certain to fail for a reason on
+ * this host. An unreadable checkpoint key and wrong store credentials are not reported, because an agent survives them.
  */
 import { mkdtemp, readFile, realpath, rmdir } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -12,14 +9,10 @@ import { openObjectStore } from "@patina/checkpoint";
 import type { RecoveryConfig } from "../config.ts";
 import { storeLocationOf } from "../store/store-setting.ts";
 
-/** Loads the configuration and the files that it names, as a start would. Throws what that start would throw. */
-export type LoadNextConfig = () => Promise<RecoveryConfig>;
-
-/** Throws the error on which the next start would exit. It takes a few milliseconds, and sends no request. */
-export async function assertCouldStart(loadNextConfig: LoadNextConfig): Promise<void> {
-  const config = await loadNextConfig();
+/** Throws the cause. It takes a few milliseconds, and sends no request. */
+export async function assertDataDirReplaceable(config: RecoveryConfig): Promise<void> {
   const { checkpoint } = config;
-  if (checkpoint === undefined) return; // Such a start keeps its data directory.
+  if (checkpoint === undefined) return; // Such an agent keeps its data directory.
   const { store, credentials } = await storeLocationOf({ ...config, checkpoint });
   openObjectStore(store, { credentials }); // This only validates the URL.
   const nodeDir = resolve(config.node_dir);

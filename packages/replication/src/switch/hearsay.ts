@@ -2,11 +2,13 @@
  * Decides whether an agent that cannot read a restore in its store believes its peers that there was one. The verdict
  * only takes the agent out of service. Its data is replaced only when the store says so.
  */
-import { type Sighting, type Sightings, stands, TURN_LIMITS } from "./line.ts";
+import { SWITCH_LIMITS } from "./limits.ts";
+import { isAfter, type Sighting, type Sightings } from "./peers.ts";
 
 export interface HearsayFacts {
   readonly nowMs: number;
   readonly self: string;
+  readonly generation: number;
   /** All members of the agent's generation, whether or not they respond. */
   readonly members: readonly string[];
   /** The members that are being polled. */
@@ -16,29 +18,26 @@ export interface HearsayFacts {
 
 /** Returns when the peers last confirmed that they have left this agent behind, or undefined if they have not. */
 export function judgeHearsay(confirmedMs: number | undefined, facts: HearsayFacts): number | undefined {
-  const { nowMs, asked, peers } = facts;
-  const responding = asked.filter((node) => hasResponded(peers[node]));
-  const witnesses = responding.filter((node) => isWitness(peers[node]));
+  const { nowMs, generation, asked, peers } = facts;
+  const responding = asked.filter((node) => peers[node]?.generation !== undefined);
+  const witnesses = responding.filter((node) => isWitness(peers[node], generation));
   const isMost = 2 * witnesses.length > responding.length;
-  const hasAnySwitched = witnesses.some((node) => stands(peers[node], "back"));
+  const hasAnySwitched = witnesses.some((node) => isAfter(peers[node], generation));
 
   if (confirmedMs !== undefined) {
     if (responding.length > 0 && !isMost) return undefined;
     if (hasAnySwitched) return nowMs;
-    return nowMs - confirmedMs < TURN_LIMITS.hearsayMs ? confirmedMs : undefined;
+    return nowMs - confirmedMs < SWITCH_LIMITS.absenceMs ? confirmedMs : undefined;
   }
   // The first response is not the majority's.
   if (asked.some((node) => peers[node] === undefined) || !isMost || !hasAnySwitched) return undefined;
   return witnesses.length > 1 || believesSoleWitness(witnesses, facts) ? nowMs : undefined;
 }
 
-function hasResponded(peer: Sighting | undefined): boolean {
-  return peer !== undefined && peer.progress !== "exited" && peer.progress !== "silent";
-}
-
 /** A witness has read the restore in its own store. An agent that merely repeats what it has heard is none. */
-function isWitness(peer: Sighting | undefined): boolean {
-  return stands(peer, "back") || stands(peer, "in-line") || peer?.progress === "blocked";
+function isWitness(peer: Sighting | undefined, generation: number): boolean {
+  const hasRead = peer?.progress === "staging" || peer?.progress === "blocked";
+  return isAfter(peer, generation) || (hasRead && peer.generation === generation);
 }
 
 /**

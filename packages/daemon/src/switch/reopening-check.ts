@@ -1,0 +1,13 @@
+/** An agent reopens with the configuration that it has loaded, but reads the files that it names again. */
+import { assertDataDirReplaceable } from "@patina/backup";
+import { DataDir } from "@patina/data-dir";
+import type { DaemonOptions } from "../daemon-parts.ts";
+import { loadTransportSecurity } from "../security/transport.ts";
+
+/** Throws the error on which the agent would fail to open either database. */
+export async function assertCouldReopen({ config, checkFiles, tier }: DaemonOptions): Promise<void> {
+  await checkFiles?.();
+  const security = await loadTransportSecurity(config, tier.role);
+  DataDir.assertBelongsTo(config.node_dir, security?.credentials.self.node);
+  await assertDataDirReplaceable(config);
+}

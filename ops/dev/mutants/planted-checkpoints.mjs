@@ -109,8 +109,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "the rows of a node that missed a rollback are not saved",
     file: "packages/backup/src/restoring/restore-generation.ts",
-    from: "restoreGeneration(replacing, objects, current, restorePoint)",
-    to: "restoreGeneration(replacing, objects, current, undefined)",
+    from: "return { ...rebuilt, generation, clocks, fence, commit };",
+    to: "return { ...rebuilt, generation, clocks, commit };",
     test: STARTING,
   },
   {

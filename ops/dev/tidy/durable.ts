@@ -58,7 +58,6 @@ const EXCEPTIONS: readonly Exception[] = [
       "global/src/index/journal.ts",
       "packages/api/src/server/port.ts",
       "packages/data-dir/src/waiting-note.ts",
-      "packages/backup/src/restoring/generation-over-marker.ts",
       "packages/system/src/threads/expendable.ts",
     ],
   },

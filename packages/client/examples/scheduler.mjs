@@ -13,7 +13,7 @@ import { connect, holdLease, PatinaError, sql, transact } from "../bundle/index.
 
 /** A replaced machine keeps serving for this long, so that proxies have time to learn of its removal. */
 const SERVES_ON_MS = 10_000;
-/** An agent refuses writes while it restarts or awaits its turn in a rollback, so they are retried every second. */
+/** An agent refuses writes while it restarts or cannot follow a rollback, so they are retried every second. */
 const ATTEMPTS_MAX = 300;
 
 const [app = "hello", count = "3", worker = "iad-1", host = "127.0.0.1"] = process.argv.slice(2);

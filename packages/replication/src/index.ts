@@ -16,4 +16,5 @@ export { isPresumedAlive, NO_RESTORE, outlookOf, progressForPeers } from "./swit
 export type { OwnProgress, Peer, PollAnswer } from "./switch/peers.ts";
 export type { Outlook, Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./switch/protocol.ts";
 export { NEXT_STAGES, pendingOf, type Restore } from "./switch/stages.ts";
-export { initialSwitchState, Switch } from "./switch/switch.ts";
+export { initialSwitchState, type StartFacts } from "./switch/initial-state.ts";
+export { Switch } from "./switch/switch.ts";

@@ -40,8 +40,8 @@ async function runAgent(config: string): Promise<void> {
 }
 
 /**
- * Runs the agent as a child process, for hosts without a service manager. An agent exits on purpose when its cluster
- * has been restored or its disk works again, and is restarted in those two cases. After any other exit, this command
+ * Runs the agent as a child process, for hosts without a service manager. An agent exits on purpose when it cannot
+ * close its database for a restore, or when its disk works again, and is restarted in those two cases. After any other exit, this command
  * exits with the agent's status.
  */
 export async function keepAgentRunning(config: string): Promise<void> {

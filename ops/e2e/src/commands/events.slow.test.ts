@@ -149,7 +149,7 @@ test("status names a restore that agents have yet to follow, whether they run or
   await router.restart();
   await patina("region", "restore", "--global", "--from", "latest", "--fleet", file);
   const { stdout } = await fleet.patina("status");
-  const hasFollowed = router.log().includes("generation-over");
+  const hasFollowed = router.log().includes("the next stage of a restore");
   expect(stdout.includes("problem  a restore of global is pending") || hasFollowed, stdout).toBe(true);
   await fleet.startAgents("iad");
   await until("iad has followed", async () => (await generation()) === 3);

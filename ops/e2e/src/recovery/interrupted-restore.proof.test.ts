@@ -1,5 +1,5 @@
 /** A restore needs no quick operator, and survives the death of its command or of any agent. */
-import { mkdirSync, readdirSync, readFileSync, watch } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, watch } from "node:fs";
 import { spawn } from "node:child_process";
 import { on, once } from "node:events";
 import { join } from "node:path";
@@ -53,7 +53,6 @@ const LEASE = "scheduler";
 const LEASED_APP = "leased";
 const RENEW_EVERY_MS = 2000;
 const SETTLED_WITHIN_MS = 180_000;
-const AWAITS_TURN = "awaits its turn";
 
 interface Rollback {
   readonly args: string[];
@@ -93,7 +92,9 @@ async function expectRolledBack({ generation }: Rollback): Promise<void> {
   for (const worker of fleet.workers) await untilStage(worker, generation, undefined);
   await expectRows(fleet, "iad");
   for (const { name, nodeDir } of fleet.workers) {
-    const saved = readFileSync(`${nodeDir}.replaced-by-generation-${generation}/salvage.ndjson`, "utf8");
+    const file = `${nodeDir}.replaced-by-generation-${generation}/salvage.ndjson`;
+    await until(`${name} has saved its rows`, async () => existsSync(file), SETTLED_WITHIN_MS);
+    const saved = readFileSync(file, "utf8");
     const reverted = fleet.machines.lives("reverted").findLast(({ machine }) => machine.worker.name === name);
     expect(saved, name).toContain(must(reverted, "a reverted machine").machine.id);
   }
@@ -110,40 +111,15 @@ async function untilLogged(host: Host, words: string, { sinceMs }: Rollback): Pr
   }
 }
 
-/** Returns the agent with this turn, counted from 1, as soon as it begins its download. */
-async function agentWithTurn(turn: number, rollback: Rollback): Promise<Host> {
-  return Promise.any(
-    fleet.workers.map(async (host) => {
-      await untilLogged(host, AWAITS_TURN, rollback);
-      const line = host.logged(rollback.sinceMs).find(({ msg }) => msg.includes(AWAITS_TURN));
-      expect(line?.["ahead"]).toHaveLength(turn - 1);
-      return host;
-    }),
-  );
-}
-
-/** Each waits until the agent has reached the step. */
-const AGENT_STEPS: Readonly<Record<string, (host: Host, rollback: Rollback) => Promise<unknown>>> = {
-  downloading: async (host, rollback) => untilLogged(host, AWAITS_TURN, rollback),
-  waiting: async (_, rollback) =>
-    untilLogged(await agentWithTurn(1, rollback), "a generation that has ended", rollback),
-  rebuilding: async (host, rollback) => untilLogged(host, "a generation that has ended", rollback),
-  "carrying rows over": async (host, rollback) =>
-    untilLogged(host, "saved the rows that the checkpoint lacks", rollback),
-  "beginning to settle": async (host, rollback) => untilLogged(host, "listening", rollback),
-  settling: async (host, { generation }) => untilStage(host, generation, "settling"),
+/** The words that an agent logs at each step. */
+const AGENT_STEPS = {
+  "its stage is ready": "this node starts from a checkpoint",
+  "it closes its database": "the next stage of a restore",
+  "it opens the new one": "the old data directory was moved",
+  "it saves the reverted rows": "has switched to the restored data",
 };
-/** The first agent never waits. The last may settle too quickly for a poll to see, because its peers are ready. */
-const TURNS_BY_STEP: Readonly<Record<string, number[]>> = {
-  waiting: [2, 3],
-  "beginning to settle": [3],
-  settling: [1, 2],
-};
-const AGENT_KILLS = Object.entries(AGENT_STEPS).flatMap(([step, reach]) =>
-  (TURNS_BY_STEP[step] ?? [1, 2, 3]).map((turn) => [turn, step, reach] as const),
-);
 
-describe("a rollback in turns ends in one generation with the right rows", () => {
+describe("a rollback ends in one generation with the right rows", () => {
   // The leases' holder never repairs a row, so only the rollback can keep them.
   beforeAll(async () => {
     const renew = async (): Promise<unknown> => Promise.all(fleet.workers.map(async (it) => renewLease(it, LEASE)));
@@ -163,21 +139,22 @@ describe("a rollback in turns ends in one generation with the right rows", () =>
     expect(await outputOf(fleet.patina(...rollback.args))).toContain(`already in generation ${rollback.generation}`);
   });
 
-  test.each(AGENT_KILLS)("if agent %i crashes while %s", async (turn, _, reach) => {
+  test.each(Object.entries(AGENT_STEPS))("if an agent crashes when %s", async (_, words) => {
     const rollback = await prepareRollback();
     const command = fleet.patina(...rollback.args);
-    const victim = await agentWithTurn(turn, rollback);
-    await reach(victim, rollback);
+    const victim = fleet.host("iad-2");
+    await untilLogged(victim, words, rollback);
     expect(victim.isRunning).toBe(true);
     await victim.crash();
     await outputOf(command);
     await expectRolledBack(rollback);
   });
 
-  test("if the first agent stays down until the others have finished", async () => {
+  test("if an agent stays down until the others have finished", async () => {
     const rollback = await prepareRollback();
     const command = fleet.patina(...rollback.args);
-    const victim = await agentWithTurn(1, rollback);
+    const victim = fleet.host("iad-1");
+    await untilLogged(victim, AGENT_STEPS["it closes its database"], rollback);
     await victim.kill();
     for (const peer of fleet.peersOf(victim)) await untilStage(peer, rollback.generation, undefined);
     expect(await command).toMatchObject({

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, succeeds, THREE_HOSTS, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { breakConfig, generationAt } from "../testing/restores.ts";
+import { generationAt, hideCertificates } from "../testing/restores.ts";
 
 const SOON = { timeout: 90_000, interval: 250 };
 let fleet: Fleet;
@@ -38,7 +38,7 @@ test("it abandons the restore, and follows the next one with the same number", a
   await deploy(first, "reverted");
   await expectListed(blocked, "reverted");
   const { pid } = blocked;
-  const repair = breakConfig(blocked);
+  const repair = hideCertificates(blocked);
   await rollBack(id);
   await expectListed(blocked, "restored");
   expect(await findingsAt(blocked)).toContain("blocked-restore");

@@ -133,7 +133,7 @@ describe("two regions", NEEDS, () => {
     const hasFollowed = async (): Promise<boolean> => (await generationAt(down).catch(() => 1)) === 2;
     await until("the returned agent has followed the rollback", hasFollowed, NOTICED_WITHIN_MS);
     await down.ready();
-    expect(down.failures.filter((words) => !words.includes("generation-over"))).toEqual([]);
+    expect(down.failures).toEqual([]);
     for (const host of [good, down]) expect(await machinesAt(host)).toEqual(before);
     expect(await page.next("salvage list", iad)).toContain((await bad.digest()).node);
     await page.next("salvage replay", { ...iad, WRITER: (await bad.digest()).node });

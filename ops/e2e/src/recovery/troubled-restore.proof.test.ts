@@ -1,12 +1,10 @@
 /** What a restore command says and does if some hosts cannot switch. */
-import { once } from "node:events";
-import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
+import { readdirSync, renameSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { API } from "@patina/contract";
 import type { RestoredCluster } from "@patina/restore";
 import { buildRelease, type CommandResult, type Fleet, type Host, LAST_RELEASE, needsRelease } from "@patina/testkit";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.ts";
 import { expectFinding, generationAt, loseStore, machinesAt } from "../testing/restores.ts";
 import { putMachines } from "../testing/schedulers.ts";
@@ -41,18 +39,6 @@ test("an agent reports a lack of room, and a router its missing certificate", as
   renameSync(tlsDir, `${tlsDir}.away`);
   const withoutFiles = await check().finally(() => renameSync(`${tlsDir}.away`, tlsDir));
   expect(withoutFiles).toContainEqual({ code: "config-invalid", message: expect.stringContaining("gossip.") });
-});
-
-test("an agent reports a new address that another program holds", async () => {
-  const host = fleet.host("iad-1");
-  const check = async () => (await host.client.call(API.checkRestore, { body: { bytes: 0 } })).obstacles;
-  const text = readFileSync(host.config, "utf8");
-  const squatter = createServer().listen(0, host.ip);
-  onTestFinished(() => void squatter.close());
-  await once(squatter, "listening");
-  host.configure({ "dns.address": `${host.ip}:${(squatter.address() as AddressInfo).port}` });
-  expect(await check().finally(() => writeFileSync(host.config, text))).toMatchObject([{ code: "port-in-use" }]);
-  expect(await check()).toEqual([]);
 });
 
 test("the plan names each host with its cause, and half of the hosts make the command refuse", async () => {

@@ -1,5 +1,5 @@
 /** Judges a recovery by its rows. */
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { type Fleet, type Host, type Machine, succeeds, until } from "@patina/testkit";
@@ -60,11 +60,10 @@ export async function expectFinding({ role, client, socket }: Host, words: strin
   await expect.poll(readiness, { timeout: WITHIN_MS, interval: 250 }).toContain(words);
 }
 
-/** Makes the host's next start fail. Returns the function that repairs the host. */
-export function breakConfig({ config }: Host): () => void {
-  const text = readFileSync(config, "utf8");
-  writeFileSync(config, `misspelt = true\n${text}`);
-  return () => writeFileSync(config, text);
+/** Keeps the agent from reopening, although it runs on. Returns the function that repairs the host. */
+export function hideCertificates({ tlsDir }: Host): () => void {
+  renameSync(tlsDir, `${tlsDir}.away`);
+  return () => renameSync(`${tlsDir}.away`, tlsDir);
 }
 
 /** Restarts the agent without the key of its store. Returns the function that repairs the host. */

@@ -235,7 +235,7 @@ async function expectAgent(host: Host, { kind, rows, hasExtra, severity }: Expec
 
 /** Agents follow a restore by exiting. */
 function unplannedExits({ failures }: Host): string[] {
-  return failures.filter((words) => !words.includes("generation-over"));
+  return failures;
 }
 
 function fileOf({ dir }: Host): string {

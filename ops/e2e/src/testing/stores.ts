@@ -41,6 +41,6 @@ export async function expectRestoredRows(fleet: Fleet, ids: readonly string[]): 
   await fleet.untilEqual("iad");
   for (const { client, failures } of fleet.hosts("iad")) {
     const { rows } = await client.query("SELECT id FROM machines ORDER BY id");
-    expect([rows.flat(), failures.filter((it) => !it.startsWith("generation-over"))]).toEqual([ids, []]);
+    expect([rows.flat(), failures]).toEqual([ids, []]);
   }
 }

@@ -62,7 +62,8 @@ export async function adoptStage(
   await carryOver({ nodeDir, say, record, nowMs: now.storeMs }, database);
   const commit = stage.commit ?? (record && { atMs: record.atMs, delayMs: 0 });
   const missedCommit = commit && missedCommitOf(nodeDir, commit, now);
-  if (fence !== undefined) noteRevertedRows({ nodeDir, say, missedCommit }, fence, record, { startsEmpty: newest === undefined });
+  if (fence !== undefined)
+    noteRevertedRows({ nodeDir, say, missedCommit }, fence, record, { startsEmpty: newest === undefined });
 
   const name = unusedQuarantineName(nodeDir, stage.generation);
   const { quarantine } = await publishStage(directory, { dataDir: nodeDir, quarantineName: name, replace: true }).catch(

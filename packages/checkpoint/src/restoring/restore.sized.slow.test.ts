@@ -15,7 +15,14 @@ import { chunkKey } from "../manifest/keys.ts";
 import type { Manifest } from "../manifest/manifest.ts";
 import { MemoryObjectStore } from "../memory/memory-object-store.ts";
 import type { ObjectStore } from "../object-store.ts";
-import { finishInterruptedRestore, restoreDataDir, type RestoreDataDir, publishStage, stageEmptyDataDir, withdrawStage } from "./restore.ts";
+import {
+  finishInterruptedRestore,
+  restoreDataDir,
+  type RestoreDataDir,
+  publishStage,
+  stageEmptyDataDir,
+  withdrawStage,
+} from "./restore.ts";
 import { takeCheckpoint } from "../taking/take.ts";
 import { sampleFacts, writeSampleImage } from "../testing/sample.ts";
 

@@ -4,12 +4,12 @@
  * database does not open, the next agent therefore serves the old one.
  */
 import { join } from "node:path";
-import { type Adopted, adoptStage, type Stage } from "@patina/backup";
+import { type Adopted, adoptStage, isMarkedLeftBehind, type Stage } from "@patina/backup";
 import { AppError, asAppError, must } from "@patina/base";
 import { DATABASE_FILE, withdrawStage } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
-import { initialSwitchState, NO_RESTORE, pendingOf, SWITCH_LIMITS } from "@patina/replication";
+import { initialSwitchState, NO_RESTORE, pendingOf, type StartFacts, SWITCH_LIMITS } from "@patina/replication";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { DaemonOptions, DaemonParts } from "../daemon-parts.ts";
 import { Frontend } from "../listeners/frontend.ts";
@@ -54,12 +54,21 @@ export class AgentProcess {
 
   static async start(program: Program, onFatal: Hosting["onFatal"]): Promise<AgentProcess> {
     const it = new AgentProcess(program, onFatal);
-    const failed = await it.#startFirst().catch(async (thrown: unknown) => {
+    const withdrawn = await it.#startFirst().catch(async (thrown: unknown) => {
       await it.#frontend.close();
       throw thrown;
     });
     const parts = must(it.#parts, "an agent");
-    const state = initialSwitchState(parts.dataDir.identity.nodeId, parts.database.cluster.generation, failed);
+    const { dataDir, database, generations } = parts;
+    const facts = {
+      self: dataDir.identity.nodeId,
+      generation: database.cluster.generation,
+      hasPeers: dataDir.rememberedPeers().length > 0,
+      isMarked: isMarkedLeftBehind(dataDir.path),
+      hasReadStore: generations !== undefined && generations.fault === undefined,
+      withdrawn,
+    };
+    const state = initialSwitchState(facts, monotonicMs());
     const driver = new SwitchDriver(state, parts, {
       reopen: async (stage, restore) => it.#reopen(stage, restore),
       onDecided: ({ isImminent }, hasReopened) => {
@@ -68,8 +77,8 @@ export class AgentProcess {
       },
     });
     it.#driver = driver;
-    it.#frontend.resume();
     driver.handle(it.#readEarly === undefined ? { kind: "tick" } : { kind: "read", restore: it.#readEarly });
+    it.#frontend.resume();
     return it;
   }
 
@@ -80,7 +89,7 @@ export class AgentProcess {
   }
 
   /** Returns the restore that the start has applied, but has had to withdraw, if any. */
-  async #startFirst(): Promise<{ restore: StoredRestore; cause: string; nowMs: number } | undefined> {
+  async #startFirst(): Promise<StartFacts<StoredRestore>["withdrawn"]> {
     try {
       return void (await this.#open(undefined));
     } catch (thrown) {
@@ -90,7 +99,7 @@ export class AgentProcess {
       if (quarantine === undefined || restore === undefined || typeof generation !== "number") throw thrown;
       await withdrawStage(nodeDir, quarantine);
       await this.#open({ generation, outlook: { ...NO_RESTORE, isSwitching: true } });
-      return { restore, cause: causeOf(thrown), nowMs: monotonicMs() };
+      return { restore, cause: causeOf(thrown) };
     }
   }
 

@@ -8,6 +8,7 @@
  *   blocked     Staging or switching has failed. It serves the old database, and retries.
  *   settling    It serves the new database, while its peers and the holders of leases reconnect.
  */
+import { retryPauseMs } from "./limits.ts";
 
 /** A restore as the store records it. */
 export interface Restore {
@@ -59,6 +60,14 @@ export const NEXT_STAGES: Readonly<Record<StageName, readonly StageName[]>> = {
   blocked: ["switching", "staging", "current"],
   settling: ["current", "staging"],
 };
+
+/** The stage after a failed attempt. */
+export function blocked<R>(pending: Pending<R>, cause: string, nowMs: number, wasReopening = false): Stage<R> {
+  const { restore, learnedMs, leftBehindMs } = pending;
+  const failures = pending.failures + 1;
+  const retryAtMs = nowMs + retryPauseMs(failures, wasReopening);
+  return { name: "blocked", restore, learnedMs, leftBehindMs, failures, cause, retryAtMs };
+}
 
 export function pendingOf<R>(stage: Stage<R>): Pending<R> | undefined {
   return "restore" in stage ? stage : undefined;

@@ -12,7 +12,7 @@ import { retryPauseMs, SWITCH_LIMITS } from "./limits.ts";
 import { hasResumed, isLeftBehind } from "./outlook.ts";
 import { havePeersLostRestore, isAfter, isStuck, isTakingPart, peersToPoll, sighted } from "./peers.ts";
 import type { Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./protocol.ts";
-import { NEXT_STAGES, type Pending, pendingOf, type Restore, type Stage } from "./stages.ts";
+import { blocked, NEXT_STAGES, pendingOf, type Restore, type Stage } from "./stages.ts";
 
 /** How often `tick` is due. */
 const TICK_MS = { settling: 50, busy: 250, idle: SWITCH_LIMITS.rumourMs / 2 } as const;
@@ -22,31 +22,6 @@ const POLL_PAUSE_MS = { usual: 400, stuck: 1000, idle: TICK_MS.idle } as const;
 const FOLLOWING_MS = 2 * SWITCH_LIMITS.absenceMs;
 /** A command that is waiting for its stage asks more often than this. Another command cannot take its place. */
 const RESERVED_MS = 5000;
-
-/** `failed` describes a restore that the agent's start has applied, and then had to withdraw. */
-export function initialSwitchState<R extends Restore>(
-  self: string,
-  generation: number,
-  failed?: { readonly restore: R; readonly cause: string; readonly nowMs: number },
-): SwitchState<R> {
-  const pending = failed && { restore: failed.restore, learnedMs: failed.nowMs, leftBehindMs: undefined, failures: 0 };
-  return {
-    self,
-    generation,
-    stage: failed && pending ? blocked(pending, failed.cause, failed.nowMs, true) : { name: "current" },
-    build: undefined,
-    lastBuildId: 0,
-    heardMs: undefined,
-    isLooking: false,
-    lookAtMs: 0,
-    failedLooks: 0,
-    isMarked: false,
-    switchedMs: undefined,
-    isUnsettled: false,
-    sightings: {},
-    pollAtMs: {},
-  };
-}
 
 export class Switch<R extends Restore, P extends Plan> {
   readonly state: SwitchState<R>;
@@ -285,7 +260,8 @@ export class Switch<R extends Restore, P extends Plan> {
     const pending = pendingOf(stage);
     const isUnableToRead =
       stage.name === "asking" && (stage.cause !== undefined || this.#nowMs - stage.sinceMs >= SWITCH_LIMITS.rumourMs);
-    const isLate = isUnableToRead || (pending !== undefined && hasResumed(pending, this.#nowMs));
+    const isStuckBehind = stage.name === "blocked" && stage.leftBehindMs !== undefined;
+    const isLate = isUnableToRead || isStuckBehind || (pending !== undefined && hasResumed(pending, this.#nowMs));
     const isMarked = stage.name !== "current" && (wasMarked || isLate);
     if (isMarked === wasMarked || stage.name === "switching") return;
     this.state.isMarked = isMarked;
@@ -324,13 +300,6 @@ export class Switch<R extends Restore, P extends Plan> {
       this.#effects.push({ kind: "poll", node, generation: this.#known });
     }
   }
-}
-
-function blocked<R>(pending: Pending<R>, cause: string, nowMs: number, wasReopening = false): Stage<R> {
-  const { restore, learnedMs, leftBehindMs } = pending;
-  const failures = pending.failures + 1;
-  const retryAtMs = nowMs + retryPauseMs(failures, wasReopening);
-  return { name: "blocked", restore, learnedMs, leftBehindMs, failures, cause, retryAtMs };
 }
 
 type Target = Pick<Restore, "generation" | "checkpoint">;

@@ -123,13 +123,13 @@ export class GlobalTier {
       config: { ...defaultRouterConfig, silentKeepMs: keepSeconds * 1000, endpointRules },
     });
     const { router } = routerDriver;
-    this.#closing.add(() => router.close());
+    daemon.onStop(() => router.close());
     watchRegions(daemon, { memoryIndex, publisherAuth, metrics, routerDriver });
 
     const { view: cachedApps } = router;
     const isOff = (): boolean => isSwitchedOff(files, "watch");
     const watches: Watches = new Watches({ view: cachedApps, rules: endpointRules, isOff });
-    this.#closing.add(() => watches.close());
+    daemon.onStop(() => watches.close());
     // Tell the cache whenever an app's index rows change, because the app may now run in other regions.
     memoryIndex.follow((changedApp) => router.source.onIndexEntriesChanged(changedApp));
     onLocalAppsChanged(daemon, () => router.source.onLocalAppsChanged());

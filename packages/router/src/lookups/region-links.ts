@@ -52,6 +52,7 @@ export class RegionLinks {
   unheard: Unheard = { all: [], overdue: [] };
   readonly #locations = new RegionLocations();
   #cancelCheck: Cancel | undefined;
+  #isClosed = false;
   /** Increases whenever a lookup may have to choose or order regions differently, without a change to the app. */
   planVersion = 0;
   /** The columns that regions send when whole rows are not needed. */
@@ -104,7 +105,10 @@ export class RegionLinks {
 
   /** Creates a further link to a region, which shares nothing with the one for lookups. The caller must close it. */
   createLink(region: string): RegionLink {
-    return createRegionLink(region, this.columns, this.#options, this.#linked);
+    const link = createRegionLink(region, this.columns, this.#options, this.#linked);
+    // A late change of the index may still ask for a link, which would otherwise reconnect for ever.
+    if (this.#isClosed) link.close();
+    return link;
   }
 
   /** Calls the listener at the end of each `reconcile`. */
@@ -125,6 +129,7 @@ export class RegionLinks {
 
   /** Opens and closes links to match the index, and reports changes to the listeners. It schedules its own next run. */
   reconcile(): void {
+    if (this.#isClosed) return;
     const { clock, map: currentIndex, switches: switchedOff } = this.#options;
     this.#cancelCheck?.();
     this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.reconcile());
@@ -154,6 +159,7 @@ export class RegionLinks {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#cancelCheck?.();
     for (const { link } of this.#linked.values()) link.close();
   }

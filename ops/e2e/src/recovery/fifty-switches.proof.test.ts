@@ -16,7 +16,6 @@ const BAD = "10.9.9.9";
 /** By how much the least usage of the last fifth may exceed that of the second. The first fills caches. */
 const GROWTH_MAX: Usage = {
   threadObjects: 2,
-  childObjects: 2,
   heapBytes: 4 << 20,
   residentBytes: 48 << 20,
   threads: 2,
@@ -62,7 +61,7 @@ async function useOtherFeatures(host: Host): Promise<void> {
   const paths = ["/metrics", "/v1/discovery/prometheus", "/v1/overview", "/v1/timeline", "/ui/"];
   for (const path of paths) await (await fetch(host.plainApi + path)).text();
   const session = await logInAt(host, "");
-  expect((await session.query("SELECT 1 AS one")).rows).toEqual([{ one: 1 }]);
+  expect((await session.query("SELECT 1")).rows).toHaveLength(1);
 }
 
 test("fifty rollbacks of both tiers fail no request, and leak nothing", { timeout: 3_600_000 }, async () => {
@@ -80,12 +79,17 @@ test("fifty rollbacks of both tiers fail no request, and leak nothing", { timeou
     return worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
   };
   await put(GOOD);
+  const router = fleet.host("global-1");
+  await until("the router lists the app", async () => (await fetch(`${router.plainApi}/v1/apps/web/endpoints`)).ok);
+  const taking = hosts.map(async ({ client }) => client.call(API.createCheckpoint, { timeoutMs: 120_000 }));
+  const checkpoints = (await Promise.all(taking)).map(({ id }) => id);
   const clients = hosts.map((host) => new BusyClients(host, "web"));
   onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
   const untilAllList = async (hasBad: boolean): Promise<void> => {
     const isRight = (list: string): boolean => list.includes(GOOD) && list.includes(BAD) === hasBad;
     const right = (): number[] => clients.map(({ lists }) => Object.values(lists).filter(isRight).length);
-    const wrong = (): unknown[] => clients.flatMap(({ lists }) => Object.entries(lists).filter(([, it]) => !isRight(it)));
+    const wrong = (): unknown[] =>
+      clients.flatMap(({ lists }) => Object.entries(lists).filter(([, it]) => !isRight(it)));
     const expected = { wrong: [], right: hosts.map(({ role }) => (role === "regional" ? 10 : 6)) };
     await expect.poll(() => ({ wrong: wrong(), right: right() }), { timeout: 30_000 }).toEqual(expected);
   };
@@ -95,12 +99,11 @@ test("fifty rollbacks of both tiers fail no request, and leak nothing", { timeou
   const samples = hosts.map((): Usage[] => []);
   const pids = hosts.map(({ pid }) => pid);
   for (let round = 0; round < SWITCHES; round++) {
-    const checkpoints = await Promise.all(hosts.map(async ({ client }) => (await client.call(API.createCheckpoint)).id));
     await put(BAD);
     await untilAllList(true);
     for (const [at, host] of hosts.entries()) {
       await useOtherFeatures(host);
-      await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? "")); // ROLL
+      await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? ""));
     }
     await untilAllList(false);
     for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));

@@ -113,7 +113,8 @@ export class BusyClients {
   }
 
   async #fetch(url: string, method = "GET", body?: unknown): Promise<string> {
-    const content = body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
+    const content =
+      body === undefined ? {} : { body: JSON.stringify(body), headers: { "content-type": "application/json" } };
     return bodyOf(await fetch(url, { method, ...content }));
   }
 

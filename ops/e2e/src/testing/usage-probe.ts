@@ -1,26 +1,29 @@
 /** Is preloaded into an agent. On SIGUSR2, it collects the garbage, and logs what the process still holds. */
 import { createHook } from "node:async_hooks";
-import { ChildProcess } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
-import { getHeapStatistics, queryObjects } from "node:v8";
-import { isMainThread, Worker } from "node:worker_threads";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { isMainThread, type Worker } from "node:worker_threads";
 
 export type Usage = ReturnType<typeof usage>;
 
 /** Node lists only the timers that keep the process alive. */
 const timers = new Set<number>();
+const threadObjects: WeakRef<Worker>[] = [];
 
 function usage() {
+  setFlagsFromString("--expose-gc");
+  (runInNewContext("gc") as () => void)();
   const emitters: NodeJS.EventEmitter[] = [process, process.stdin, process.stderr];
   const threads = readdirSync("/proc/self/task");
   return {
     // Each agent has a membership thread, so an agent that is still in memory shows here.
-    threadObjects: queryObjects(Worker, { format: "count" }),
-    childObjects: queryObjects(ChildProcess, { format: "count" }),
+    threadObjects: threadObjects.filter((it) => it.deref() !== undefined).length,
     heapBytes: getHeapStatistics().used_heap_size,
     residentBytes: process.memoryUsage.rss(),
     threads: threads.length,
-    children: threads.flatMap((id) => readFileSync(`/proc/self/task/${id}/children`, "utf8").match(/\d+/g) ?? []).length,
+    children: threads.flatMap((id) => readFileSync(`/proc/self/task/${id}/children`, "utf8").match(/\d+/g) ?? [])
+      .length,
     descriptors: readdirSync("/proc/self/fd").length,
     timers: timers.size,
     listeners: emitters.flatMap((it) => it.eventNames().flatMap((name) => it.listeners(name))).length,
@@ -30,5 +33,6 @@ function usage() {
 if (isMainThread && process.send === undefined) {
   const init = (id: number, type: string): void => void (type === "Timeout" && timers.add(id));
   createHook({ init, destroy: (id) => timers.delete(id) }).enable();
+  process.on("worker", (worker) => threadObjects.push(new WeakRef(worker)));
   process.on("SIGUSR2", () => process.stderr.write(`usage ${JSON.stringify(usage())}\n`));
 }

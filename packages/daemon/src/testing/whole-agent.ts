@@ -11,6 +11,7 @@ import { expect, vi } from "vitest";
 import { agentConfigSchema, type DaemonConfig } from "../config/config.ts";
 import { Daemon } from "../daemon.ts";
 import { type Feature, sectionsOf } from "../feature.ts";
+import type { Frontend } from "../listeners/frontend.ts";
 
 export interface Wanted {
   readonly seed?: WholeAgent;
@@ -19,6 +20,8 @@ export interface Wanted {
   /** Also gives the agent a certificate, whose authority is `ca.crt` in its directory. */
   readonly isEnforced?: boolean;
   readonly feature?: Feature<{ readonly daemon: Daemon; readonly routes: Hono }>;
+  /** The test must call its `resume` and `close`. */
+  readonly frontend?: Frontend;
   /** The feature's configuration. */
   readonly sections?: (address: string, dir: string) => object;
 }
@@ -46,7 +49,7 @@ export class WholeAgent {
   /** The schema is the file `schema/1.sql` of the agent's directory. */
   static async start(
     schemaSql: string,
-    { seed, isBehind = false, isEnforced = false, feature, sections }: Wanted = {},
+    { seed, isBehind = false, isEnforced = false, feature, frontend, sections }: Wanted = {},
   ): Promise<WholeAgent> {
     const dir = mkdtempSync(join(tmpdir(), "patina-whole-"));
     mkdirSync(join(dir, "schema"));
@@ -67,7 +70,7 @@ export class WholeAgent {
         query: { deadline_ms: 600_000 },
         log: { level: "silent" },
       });
-    return new WholeAgent(dir, port + 2, await run(config, feature, isBehind), feature);
+    return new WholeAgent(dir, port + 2, await run(config, feature, isBehind, frontend), feature);
   }
 
   async write(sql: string, params: readonly SqlValue[] = []): Promise<void> {
@@ -75,9 +78,9 @@ export class WholeAgent {
     if (!outcome.ok) throw outcome.error;
   }
 
-  async restart(): Promise<void> {
+  async restart(frontend?: Frontend): Promise<void> {
     await this.daemon.stop();
-    this.daemon = await run(this.daemon.config, this.#feature);
+    this.daemon = await run(this.daemon.config, this.#feature, false, frontend);
   }
 
   async stop(): Promise<void> {
@@ -86,9 +89,20 @@ export class WholeAgent {
   }
 }
 
-async function run(config: DaemonConfig, feature: Wanted["feature"], isBehind = false): Promise<Daemon> {
+async function run(
+  config: DaemonConfig,
+  feature: Wanted["feature"],
+  isBehind = false,
+  frontend?: Frontend,
+): Promise<Daemon> {
   const tier = { role: "regional", schemaSql: "" } as const;
-  const daemon = await Daemon.start({ config, tier, version: "test", onFatal: ({ message }) => expect.fail(message) });
+  const daemon = await Daemon.start({
+    config,
+    tier,
+    ...(frontend && { frontend }),
+    version: "test",
+    onFatal: ({ message }) => expect.fail(message),
+  });
   await daemon.serve({ daemon, routes: new Hono() }, feature ? [feature] : []);
   if (!isBehind) await eventually(() => expect(daemon.replica.may("serve")).toBe(true));
   return daemon;

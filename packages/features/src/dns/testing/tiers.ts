@@ -75,6 +75,8 @@ export class Tiers {
   readonly #router: Router;
   /** While true, the worker's messages to the router are lost. */
   isRouterFrozen = false;
+  /** While false, the router calls the apps that it lacks unknown. */
+  isIndexComplete = true;
 
   constructor() {
     this.#router = startRouter({
@@ -161,7 +163,7 @@ export class Tiers {
       const state = { region, generation: 1, heartbeatMs: systemNow().wallMs, apps: 0, apis: [region] };
       return [region, state] as const;
     });
-    return { fib: this.#fib, regions: new Map(states), complete: true };
+    return { fib: this.#fib, regions: new Map(states), complete: this.isIndexComplete };
   }
 }
 
@@ -227,6 +229,8 @@ export function machines(count: number, address = (n: number): string => `10.0.0
 export interface DnsOptions extends Omit<ServerOptions, "port">, Omit<MainThreadChannelOptions, "rules"> {
   /** Runs the server in its real thread. By default both ends share the test's thread, so that it can reach the server's sockets. */
   readonly inThread?: boolean;
+  /** Gets the main thread's end of the channel, and the function that detaches the first agent from it. */
+  readonly onAttached?: (channel: NameChannel, detach: () => void) => void;
 }
 
 async function serve(given: Partial<DnsOptions> & Pick<DnsOptions, "view">): Promise<Served> {
@@ -256,7 +260,8 @@ async function startInThread(options: DnsOptions): ReturnType<typeof startDnsThr
 async function startHere(options: DnsOptions): Promise<DnsServer> {
   const { port1, port2 } = new MessageChannel();
   const channel = new NameChannel(port1);
-  channel.attach({ ...options, rules: options.config.rules });
+  const detach = channel.attach({ ...options, rules: options.config.rules });
+  options.onAttached?.(channel, detach);
   onTestFinished(() => channel.close());
   return DnsServer.start({ ...options, port: port2 });
 }

@@ -298,7 +298,7 @@ export class Daemon {
   #assertMayWrite(write: Write): void {
     const { ownHostRevokedError } = this.access;
     if (ownHostRevokedError !== undefined) throw ownHostRevokedError;
-    if (!this.replica.may("accept-writes")) {
+    if (!this.replica.may("accept-writes") && !this.#parts.listeners.isFinishingWrites) {
       const isLease =
         write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
       if (!isLease) throw switchingError(this.replica.is("left-behind"));

@@ -5,7 +5,14 @@
  * serves at once, and is closed when the agent stops.
  */
 import { setImmediate as nextTurn, setTimeout as delay } from "node:timers/promises";
-import { type Certificate, type Guard, type LastingPort, openLastingPort, type Service } from "@patina/api";
+import {
+  type Certificate,
+  type Guard,
+  type LastingPort,
+  openLastingPort,
+  type RequestKind,
+  type Service,
+} from "@patina/api";
 import type { Credentials } from "@patina/security";
 import { type CleanupStack, listenError, monotonicMs, parseAddress, type Stop } from "@patina/system";
 import type { AccessParts } from "../access/access.ts";
@@ -29,7 +36,12 @@ interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
 
 /** How long the running requests get to finish before a switch. All other clients are waiting meanwhile. */
 const LAST_ANSWERS_MS = 500;
+/** How long the writes that were running when the agent read a restore are still accepted. */
+const LAST_WRITES_MS = 2000;
 const ANSWERED_CHECK_EVERY_MS = 2;
+
+/** Returns true until some requests have all been answered, or have had their time. */
+type RunningRequests = () => boolean;
 
 export class Listeners implements Tenant {
   readonly #parts: ListenersParts;
@@ -39,6 +51,8 @@ export class Listeners implements Tenant {
   readonly #tasks = new Map<() => Stop, Stop | undefined>();
   readonly #holdListeners = new Set<() => void>();
   #isServing: boolean;
+  /** While writes are held, the writes that had already reached the agent. */
+  #lastWrites: RunningRequests | undefined;
 
   constructor(parts: ListenersParts) {
     this.#parts = parts;
@@ -120,19 +134,32 @@ export class Listeners implements Tenant {
   }
 
   holdWrites(holds: boolean): void {
+    this.#lastWrites = holds ? (this.#lastWrites ?? this.#watchRunning(["write"], LAST_WRITES_MS)) : undefined;
     for (const port of this.#ports.keys()) port.holdWrites(holds);
+  }
+
+  /**
+   * Whether a client's write is still running that began before writes were held. It is too late for that write to
+   * wait, so the agent accepts it, just as if it had read the restore a moment later.
+   */
+  get isFinishingWrites(): boolean {
+    return this.#lastWrites?.() === true;
   }
 
   async hold(): Promise<void> {
     this.#isServing = false;
-    const ports = [...this.#ports.keys()];
-    for (const port of ports) port.hold();
+    for (const port of this.#ports.keys()) port.hold();
     for (const listener of this.#holdListeners) listener();
-    const areAnswered = ports.map((port) => port.watchRunning(["write", "ordinary"]));
-    const untilMs = monotonicMs() + LAST_ANSWERS_MS;
-    while (!areAnswered.every((it) => it()) && monotonicMs() < untilMs) await delay(ANSWERED_CHECK_EVERY_MS);
+    const areRunning = this.#watchRunning(["write", "ordinary"], LAST_ANSWERS_MS);
+    while (areRunning()) await delay(ANSWERED_CHECK_EVERY_MS);
     // Only now, because DNS must still reflect the writes that were acknowledged meanwhile.
     for (const start of this.#tasks.keys()) this.#stopTask(start);
+  }
+
+  #watchRunning(kinds: readonly RequestKind[], withinMs: number): RunningRequests {
+    const areAnswered = [...this.#ports.keys()].map((port) => port.watchRunning(kinds));
+    const untilMs = monotonicMs() + withinMs;
+    return () => monotonicMs() < untilMs && !areAnswered.every((it) => it());
   }
 
   #stopTask(start: () => Stop): void {

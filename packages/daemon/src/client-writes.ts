@@ -34,7 +34,8 @@ export function clientWrites(parts: DaemonParts, guards: WriteGuards): AgentPort
     // Derived tables are computed by Patina, so clients may not write them.
     assertNoDerivedTables(write, derivedTables);
     guards.assertMayWrite(write);
-    if (!driver.replica.may("accept-writes")) throw switchingError(driver.replica.is("left-behind"));
+    if (!driver.replica.may("accept-writes") && !parts.listeners.isFinishingWrites)
+      throw switchingError(driver.replica.is("left-behind"));
     const request = requests.get(client) ?? { audit: new WriteAudit(replica) };
     requests.set(client, request);
 

@@ -35,7 +35,7 @@ interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
 }
 
 /** How long the running requests get to finish before a switch. All other clients are waiting meanwhile. */
-const LAST_ANSWERS_MS = 500;
+const LAST_ANSWERS_MS = 1000;
 /** How long the writes that were running when the agent read a restore are still accepted. */
 const LAST_WRITES_MS = 2000;
 const ANSWERED_CHECK_EVERY_MS = 2;

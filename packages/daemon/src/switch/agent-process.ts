@@ -14,6 +14,7 @@ import { monotonicMs, systemNow } from "@patina/system";
 import type { DaemonOptions, DaemonParts } from "../daemon-parts.ts";
 import { Frontend } from "../listeners/frontend.ts";
 import type { Timekeeper } from "../time/timekeeper.ts";
+import { surviveClosedDatabases } from "./late-errors.ts";
 import type { ProcessLink, Reopening } from "./process-link.ts";
 import { causeOf, type StoredRestore, storedRestoreOf, SwitchDriver } from "./switch-driver.ts";
 
@@ -46,6 +47,7 @@ export class AgentProcess {
   /** What the first agent has found before that. */
   #readEarly: StoredRestore | undefined;
   #adoptedAtStart: { readonly quarantine: string | undefined; readonly restore: StoredRestore } | undefined;
+  #hasClosedAgent = false;
 
   private constructor(program: Program, onFatal: Hosting["onFatal"]) {
     this.#program = program;
@@ -162,6 +164,8 @@ export class AgentProcess {
       hint: "Start the agent again: it then restores the data.",
     });
     const timer = setTimeout(() => this.#onFatal(hung), CLOSE_WITHIN_MS);
+    if (!this.#hasClosedAgent) surviveClosedDatabases(log);
+    this.#hasClosedAgent = true;
     await this.#frontend.hold();
     driver.detach();
     await this.#agent?.stop().catch((err: unknown) => log.warn({ err }, "a part of the agent has failed to close"));

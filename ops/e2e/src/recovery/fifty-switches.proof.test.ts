@@ -2,8 +2,20 @@
  * A worker and a router, each alone in its cluster and with every feature on, are rolled back fifty times under
  * traffic. PATINA_SWITCHES changes the number.
  */
+import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
-import { Fleet, type Host, NO_CREDENTIALS, outputOf, type Settings, until } from "@patina/testkit";
+import { freePorts } from "@patina/security/testing";
+import {
+  Fleet,
+  type Host,
+  NO_CREDENTIALS,
+  outputOf,
+  serveBoth,
+  type Settings,
+  startEnvoy,
+  SteadyRequests,
+  until,
+} from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { BusyClients } from "../testing/busy-clients.ts";
 import { logInAt, whereIs } from "../testing/listeners.ts";
@@ -11,8 +23,8 @@ import type { Usage } from "../testing/usage-probe.ts";
 
 const SWITCHES = Number(process.env["PATINA_SWITCHES"] ?? 50);
 const PROBE = new URL("../testing/usage-probe.ts", import.meta.url);
-const GOOD = "10.1.1.1";
-const BAD = "10.9.9.9";
+const GOOD = "127.0.99.1";
+const BAD = "127.0.99.9";
 /** By how much the least usage of the last fifth may exceed that of the second. The first fills caches. */
 const GROWTH_MAX: Usage = {
   threadObjects: 2,
@@ -64,54 +76,72 @@ async function useOtherFeatures(host: Host): Promise<void> {
   expect((await session.query("SELECT 1")).rows).toHaveLength(1);
 }
 
-test("fifty rollbacks of both tiers fail no request, and leak nothing", { timeout: 3_600_000 }, async () => {
-  const options = { hosts: { global: 1, iad: 1 }, machines: 0, restarts: false, settings: everyFeature };
-  const fleet = await Fleet.start(options);
-  onTestFinished(async () => fleet.stop());
-  const worker = fleet.host("iad-1");
-  const hosts = fleet.hosts();
-  for (const host of hosts) {
-    host.env = { ...host.env, NODE_OPTIONS: `${host.env["NODE_OPTIONS"] ?? ""} --import=${PROBE.href}` };
-    await host.restart();
-  }
-  const put = async (ip: string): Promise<unknown> => {
-    const body = [{ id: ip, app: "web", worker: worker.name, state: "started", address: `${ip}:80` }];
-    return worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
-  };
-  await put(GOOD);
-  const router = fleet.host("global-1");
-  await until("the router lists the app", async () => (await fetch(`${router.plainApi}/v1/apps/web/endpoints`)).ok);
-  const taking = hosts.map(async ({ client }) => client.call(API.createCheckpoint, { timeoutMs: 120_000 }));
-  const checkpoints = (await Promise.all(taking)).map(({ id }) => id);
-  const clients = hosts.map((host) => new BusyClients(host, "web"));
-  onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
-  const untilAllList = async (hasBad: boolean): Promise<void> => {
-    const isRight = (list: string): boolean => list.includes(GOOD) && list.includes(BAD) === hasBad;
-    const right = (): number[] => clients.map(({ lists }) => Object.values(lists).filter(isRight).length);
-    const wrong = (): unknown[] =>
-      clients.flatMap(({ lists }) => Object.entries(lists).filter(([, it]) => !isRight(it)));
-    const expected = { wrong: [], right: hosts.map(({ role }) => (role === "regional" ? 10 : 6)) };
-    await expect.poll(() => ({ wrong: wrong(), right: right() }), { timeout: 30_000 }).toEqual(expected);
-  };
-  await untilAllList(false);
-  for (const { failures } of clients) failures.length = 0; // The router did not know the app at first.
+/** Returns a function that lists the distinct outcomes of Envoy's last requests. */
+async function followWithEnvoy(fleet: Fleet, agent: Host, port: number): Promise<() => string[]> {
+  for (const ip of [GOOD, BAD]) onTestFinished(await serveBoth(ip, port, () => ip));
+  const envoy = await startEnvoy(fleet, agent, "iad");
+  onTestFinished(async () => envoy.stop());
+  let last: string[] = [];
+  const requests = new SteadyRequests(envoy.entrance, (outcome) => (last = [...last.slice(-20), outcome]));
+  onTestFinished(async () => requests.stop());
+  return () => [...new Set(last)].sort();
+}
 
-  const samples = hosts.map((): Usage[] => []);
-  const pids = hosts.map(({ pid }) => pid);
-  for (let round = 0; round < SWITCHES; round++) {
-    await put(BAD);
-    await untilAllList(true);
-    for (const [at, host] of hosts.entries()) {
-      await useOtherFeatures(host);
-      await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? ""));
+test(
+  "fifty rollbacks of both tiers fail no request, and leak nothing",
+  { ...needs(["envoy"]), timeout: 3_600_000 },
+  async () => {
+    const options = { hosts: { global: 1, iad: 1 }, machines: 0, restarts: false, settings: everyFeature };
+    const fleet = await Fleet.start(options);
+    onTestFinished(async () => fleet.stop());
+    const worker = fleet.host("iad-1");
+    const hosts = fleet.hosts();
+    for (const host of hosts) {
+      host.env = { ...host.env, NODE_OPTIONS: `${host.env["NODE_OPTIONS"] ?? ""} --import=${PROBE.href}` };
+      await host.restart();
     }
+    const port = await freePorts(1);
+    const put = async (ip: string): Promise<unknown> => {
+      const body = [{ id: ip, app: "web", worker: worker.name, state: "started", address: `${ip}:${port}` }];
+      return worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+    };
+    await put(GOOD);
+    const envoyAnswers = await followWithEnvoy(fleet, worker, port);
+    const router = fleet.host("global-1");
+    await until("the router lists the app", async () => (await fetch(`${router.plainApi}/v1/apps/web/endpoints`)).ok);
+    const taking = hosts.map(async ({ client }) => client.call(API.createCheckpoint, { timeoutMs: 120_000 }));
+    const checkpoints = (await Promise.all(taking)).map(({ id }) => id);
+    const clients = hosts.map((host) => new BusyClients(host, "web"));
+    onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
+    const untilAllList = async (hasBad: boolean): Promise<void> => {
+      const isRight = (list: string): boolean => list.includes(GOOD) && list.includes(BAD) === hasBad;
+      const right = (): number[] => clients.map(({ lists }) => Object.values(lists).filter(isRight).length);
+      const wrong = (): unknown[] =>
+        clients.flatMap(({ lists }) => Object.entries(lists).filter(([, it]) => !isRight(it)));
+      const expected = { wrong: [], right: hosts.map(({ role }) => (role === "regional" ? 10 : 6)) };
+      await expect.poll(() => ({ wrong: wrong(), right: right() }), { timeout: 30_000 }).toEqual(expected);
+      await expect.poll(envoyAnswers, { timeout: 60_000 }).toEqual(hasBad ? [GOOD, BAD] : [GOOD]);
+    };
     await untilAllList(false);
-    for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
-  }
+    for (const { failures } of clients) failures.length = 0; // The router did not know the app at first.
 
-  process.stdout.write(`${JSON.stringify(clients.map(({ longestMs }) => longestMs))}\n`);
-  expect.soft(samples.map(leaksIn)).toEqual([[], []]);
-  expect.soft(clients.flatMap(({ failures }) => failures.slice(0, 30))).toEqual([]);
-  expect(hosts.map(({ pid }) => pid)).toEqual(pids);
-  expect(hosts.flatMap((host) => host.log().match(/.*(connection is not open|Warning:).*/g) ?? [])).toEqual([]);
-});
+    const samples = hosts.map((): Usage[] => []);
+    const pids = hosts.map(({ pid }) => pid);
+    for (let round = 0; round < SWITCHES; round++) {
+      await put(BAD);
+      await untilAllList(true);
+      for (const [at, host] of hosts.entries()) {
+        await useOtherFeatures(host);
+        await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? ""));
+      }
+      await untilAllList(false);
+      for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
+    }
+
+    process.stdout.write(`${JSON.stringify(clients.map(({ longestMs }) => longestMs))}\n`);
+    expect.soft(samples.map(leaksIn)).toEqual([[], []]);
+    expect.soft(clients.flatMap(({ failures }) => failures.slice(0, 30))).toEqual([]);
+    expect(hosts.map(({ pid }) => pid)).toEqual(pids);
+    expect(hosts.flatMap((host) => host.log().match(/.*(connection is not open|Warning:).*/g) ?? [])).toEqual([]);
+  },
+);

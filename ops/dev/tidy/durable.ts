@@ -46,7 +46,7 @@ const EXCEPTIONS: readonly Exception[] = [
       "packages/checkpoint/src/restoring/fetch-content.ts",
       "packages/checkpoint/src/restoring/restore.ts",
       "packages/provisioning/src/hosts/enrolled-keys.ts",
-      "packages/backup/src/restoring/rebuild-data-dir.ts",
+      "packages/backup/src/restoring/own-files.ts",
       "packages/restore/src/undo/export.ts",
       "packages/database/src/files/salvage.ts",
     ],

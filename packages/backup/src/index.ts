@@ -11,7 +11,7 @@
  *   lost-writes/   detects writes that the backup has and the running agents lack
  *   store/         opens the agent's object store, and follows a move to another one
  *   rewrite/       applies the row changes that an operator's undo sends to this agent
- *   salvage/       saves and lists the rows that a restore has replaced
+ *   salvage/       lists the rows that this agent saved when a restore replaced them
  */
 export { Checkpoints } from "./checkpoints.ts";
 export { checkpointConfigSchema } from "./config.ts";
@@ -55,7 +55,7 @@ export { removeCheckpointTempFiles } from "./taking/taking.ts";
 export { rewriteAt } from "./rewrite/at-agent.ts";
 export type { Action } from "./rewrite/decide.ts";
 export { watchRevertedLeases } from "./salvage/leases.ts";
-export { RowSaver } from "./salvage/row-saver.ts";
+export { RowSaver } from "./restoring/row-saver.ts";
 export { SalvageFiles, salvageId } from "./salvage/salvage-files.ts";
 export { AgentStore } from "./store/agent-store.ts";
 export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.ts";

@@ -36,7 +36,7 @@ export { ACCESS_REQUEST_MS, probeAccess } from "./doctor/probe-access.ts";
 export { examineStore } from "./doctor/examine-store.ts";
 export { findSettings } from "./doctor/find-settings.ts";
 export { withManifestCache } from "./manifest/manifest-cache.ts";
-export { type GenerationRecord, readGeneration } from "./manifest/generation-record.ts";
+export { type GenerationRecord, readGeneration, shortOrigin } from "./manifest/generation-record.ts";
 export {
   initialCheckpointOf,
   readLatestGenerationRecord,

@@ -12,20 +12,26 @@ const ROWS_PER_QUERY = 2000;
 /** Runs `SELECT columns FROM from`, and returns exact values, with integers as bigints. */
 export type Select = (columns: readonly string[], from: string, params: readonly SqlValue[]) => Promise<SqlValue[][]>;
 
-/** Returns a `Select` that reads from the database file at `path`. */
+/** Returns a `Select` that opens the database file at `path` for each query. */
 export function selectIn(path: string): Select {
-  return async (columns, from, params) => {
-    const db = new Database(path, { fileMustExist: true });
-    try {
+  return async (...query) => withSelect(path, async (select) => select(...query));
+}
+
+/** Gives `use` a `Select` whose queries share one connection. The first query opens it. */
+export async function withSelect<T>(path: string, use: (select: Select) => Promise<T>): Promise<T> {
+  let db: Database | undefined;
+  try {
+    return await use(async (columns, from, params) => {
+      db ??= new Database(path, { fileMustExist: true });
       const query = db.prepare(`SELECT ${columns.join()} FROM ${from}`);
       return query
         .raw()
         .safeIntegers(true)
         .all(...params) as SqlValue[][];
-    } finally {
-      db.close();
-    }
-  };
+    });
+  } finally {
+    db?.close();
+  }
 }
 
 /** The text of the schema that the source uses. */

@@ -9,10 +9,7 @@ import { deletionsLostToFutureRows } from "./files/future-rows.ts";
 import { lowerStamps } from "./files/lower-stamps.ts";
 import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.ts";
 import { trialMigrationError } from "./migration/trial.ts";
-import { ORDER_RECORDS } from "./records/cluster-records.ts";
 import { ReplicatedDatabase } from "./replicated-database.ts";
-import { rowsTable } from "./tables/layout.ts";
-import { ORDERS } from "./tables/orders.ts";
 import { schemaHistory } from "./tables/schema-history.ts";
 import { parseSchema } from "./tables/schema.ts";
 
@@ -64,21 +61,4 @@ export function deletionsLostToFutureRowsIn(path: string, correctlyDatedPath: st
 export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
   withConnection(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
   withDatabase(path, (database) => commitRows(database, wallMs, rows), node);
-}
-
-/**
- * A region can automatically remove an unreachable host, and delete ("drop") its rows, although the host is still
- * running. If the image records that this host's rows were dropped, this saves copies of them from the host's previous
- * database, `formerPath`, so that its agent can write them again.
- */
-export function keepDroppedRows(path: string, formerPath: string): void {
-  if (!hasDroppedAnyHost(path)) return;
-  withConnection(formerPath, (former) => withDatabase(path, (database) => database.droppedRows.saveCopiesFrom(former)));
-}
-
-/** Deleting a host's rows leaves a `drop` record in `ORDERS`, the table of administrative state, if that exists. */
-function hasDroppedAnyHost(path: string): boolean {
-  const findTable = `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`;
-  const findDropRecord = `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`;
-  return queryImage(path, findTable).length > 0 && queryImage(path, findDropRecord).length > 0;
 }

@@ -34,15 +34,22 @@ export {
   hasAppliedSchema,
   queryImage,
   restampImage,
-  keepDroppedRows,
   whyRowsViolateSchema,
 } from "./edit-image.ts";
-export { copyRevocations, copyTokens, revokedTokenIdsIn, revokeTokensIn } from "./image-tokens.ts";
+export { copyTokens } from "./image-tokens.ts";
 export { mergeImages, mergeOrigins } from "./merge-images.ts";
 export { prepareNextGeneration } from "./next-generation.ts";
 export { carryOverLeases, compareLeases, type LeaseComparison } from "./leased-rows.ts";
+export {
+  type CarriedState,
+  type PreservedRecord,
+  readPreservedRecords,
+  readRestoredFacts,
+  type RestoredFacts,
+  writeCarriedState,
+} from "./preserved-records.ts";
 export { copyTables } from "./copy-tables.ts";
-export { schemaAt, type Select, selectIn } from "./copy-source.ts";
+export { schemaAt, type Select, selectIn, withSelect } from "./copy-source.ts";
 export type { CheckpointNote } from "./tables/checkpoint-notes.ts";
 export { type Delta, takeDelta } from "./files/delta.ts";
 export type { ImageFacts } from "./files/image-facts.ts";

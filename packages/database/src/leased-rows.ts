@@ -64,14 +64,18 @@ interface Side {
   readonly tables: readonly TableSchema[];
 }
 
-/** Returns the leases that differ between an agent's database, which `agent` reads, and the image at `path`. */
-export async function compareLeases(agent: Select, path: string, floor?: Hlc): Promise<LeaseComparison> {
+/** Returns the leases that differ between an agent's database, which `agent` reads, and an image or its path. */
+export async function compareLeases(
+  agent: Select,
+  restoredImage: Select | string,
+  floor?: Hlc,
+): Promise<LeaseComparison> {
   const ownName = `${rowsTable(WORKERS_TABLE_NAME)} WHERE node = (SELECT value FROM _patina_meta WHERE key = 'node')`;
   const [identity] = await agent(["node", "worker"], ownName, []);
   const [node = "", worker = ""] = identity?.map(String) ?? [];
   // An agent cannot grant a lease before it has recorded its name.
   if (identity === undefined) return { node, worker, leases: [], floor };
-  const image = selectIn(path);
+  const image = typeof restoredImage === "string" ? selectIn(restoredImage) : restoredImage;
   const [presentLeases, restoredLeases] = [await readLeases(agent, worker), await readLeases(image, worker)];
   const leases: LeaseDifference[] = [];
   let sides: [Side, Side] | undefined;
@@ -189,30 +193,32 @@ function isSame(wanted: Values | undefined, stored: Values | undefined): boolean
  * row is deleted.
  */
 export function carryOverLeases(path: string, comparison: LeaseComparison, { node, wallMs }: Editor): SalvagedRow[] {
-  const { worker, leases, floor } = comparison;
-  if (leases.length === 0) return [];
+  if (comparison.leases.length === 0) return [];
+  return withDatabase(path, (database) => writeLeases(database, comparison, wallMs), node, comparison.worker);
+}
+
+/** Like `carryOverLeases`, for an image that is open as the compared worker's replica. */
+export function writeLeases(database: ReplicatedDatabase, comparison: LeaseComparison, wallMs: number): SalvagedRow[] {
+  const { leases, floor } = comparison;
   const guard = floor === undefined ? {} : { unlessAfter: floor };
   const deletionOf = ({ table, key }: RowDifference): RowWrite => ({ table, values: key, deleted: true, ...guard });
   const writeOf = (row: RowDifference): RowWrite =>
     row.fitted === undefined
       ? deletionOf(row)
       : { table: row.table, values: { ...row.restored, ...row.fitted }, ...guard };
-  const carryOver = (database: ReplicatedDatabase): SalvagedRow[] => {
-    if (!holdsName(database, comparison)) return [];
-    const records = leases.flatMap(({ write }) => (write === undefined ? [] : { ...write, ...guard }));
-    commitRows(database, wallMs, records);
-    const rows = leases.flatMap((lease) => lease.rows);
-    const rejected = commitAcceptable(database, wallMs, rows, writeOf);
-    commitAcceptable(database, wallMs, rejected, deletionOf);
-    // A replay skips rows that have newer writes, so the saved rows must not be older than the writes above.
-    const at = new Date(hlcToMs(database.highWater())).toISOString();
-    const origin = comparison.node.padEnd(database.origin.length, "0");
-    return [...new Set([...rejected, ...rows.filter((it) => it.losesValues)])].map(({ table, key, present }) => {
-      const values = Object.fromEntries(Object.entries(present ?? key).map(([name, it]) => [name, valueToJson(it)]));
-      return { table, values, deleted: present === undefined, origin, version: 0, at };
-    });
-  };
-  return withDatabase(path, carryOver, node, worker);
+  if (!holdsName(database, comparison)) return [];
+  const records = leases.flatMap(({ write }) => (write === undefined ? [] : { ...write, ...guard }));
+  commitRows(database, wallMs, records);
+  const rows = leases.flatMap((lease) => lease.rows);
+  const rejected = commitAcceptable(database, wallMs, rows, writeOf);
+  commitAcceptable(database, wallMs, rejected, deletionOf);
+  // A replay skips rows that have newer writes, so the saved rows must not be older than the writes above.
+  const at = new Date(hlcToMs(database.highWater())).toISOString();
+  const origin = comparison.node.padEnd(database.origin.length, "0");
+  return [...new Set([...rejected, ...rows.filter((it) => it.losesValues)])].map(({ table, key, present }) => {
+    const values = Object.fromEntries(Object.entries(present ?? key).map(([name, it]) => [name, valueToJson(it)]));
+    return { table, values, deleted: present === undefined, origin, version: 0, at };
+  });
 }
 
 /** A host that was removed or replaced must not overwrite the rows of its former worker name. */

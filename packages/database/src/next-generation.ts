@@ -49,9 +49,10 @@ function carryOver(database: ReplicatedDatabase, state: CarriedOverState): strin
     ...tokenWrites,
     ...replacementOfOrders(database, state),
   ]);
-  // A second commit is needed, because `deletionsForRemovedWorkers` reads the orders that the first commit wrote.
+  // A second commit is needed, because `deletionsForRemovedWorker` reads the orders that the first commit wrote.
   const absenceRecords = absentNodes.map((node) => database.members.buildAbsentAtRestoreWrite(node));
-  commitRows(database, wallMs, [...absenceRecords, ...deletionsForRemovedWorkers(database), ...events]);
+  const deletions = [...database.orders.all().keys()].flatMap((worker) => deletionsForRemovedWorker(database, worker));
+  commitRows(database, wallMs, [...absenceRecords, ...deletions, ...events]);
   return database.origin;
 }
 
@@ -121,13 +122,12 @@ function replacementOfOrders(database: ReplicatedDatabase, { orders, wallMs }: C
 }
 
 /**
- * Returns deletions for the rows of removed workers. If iad-2 was removed today, yesterday's checkpoint still has its
+ * Returns deletions for the rows of a worker, if it is removed. If iad-2 was removed today, yesterday's checkpoint still has its
  * machines. Those machines would count as healthy again as soon as a new host took the name iad-2.
  */
-function deletionsForRemovedWorkers(database: ReplicatedDatabase): RowWrite[] {
-  return [...database.orders.all()].flatMap(([worker, { removal }]) => {
-    if (removal === undefined) return [];
-    const rowsBeforeRemoval = database.workerRows.of(worker).filter(({ hlc }) => hlcToMs(hlc) <= removal.atMs);
-    return rowsBeforeRemoval.map(deletionOf);
-  });
+export function deletionsForRemovedWorker(database: ReplicatedDatabase, worker: string): RowWrite[] {
+  const { removal } = database.orders.of(worker);
+  if (removal === undefined) return [];
+  const rowsBeforeRemoval = database.workerRows.of(worker).filter(({ hlc }) => hlcToMs(hlc) <= removal.atMs);
+  return rowsBeforeRemoval.map(deletionOf);
 }

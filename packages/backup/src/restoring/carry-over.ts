@@ -4,21 +4,27 @@
  * database. The old database may be damaged, so the steps that read it only log their failures.
  */
 import { existsSync } from "node:fs";
-import { copyFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { messageOf } from "@patina/base";
 import { DATABASE_FILE, type GenerationRecord } from "@patina/checkpoint";
-import { copyRevocations, generationIn, keepDroppedRows, revokedTokenIdsIn, revokeTokensIn } from "@patina/database";
+import {
+  type CarriedState,
+  compareLeases,
+  readPreservedRecords,
+  readRestoredFacts,
+  type Select,
+  withSelect,
+  writeCarriedState,
+} from "@patina/database";
 import { newNodeId } from "@patina/system";
-import { settleLeases } from "../salvage/leases.ts";
+import { keptLeases, saveUnfitRows } from "../salvage/leases.ts";
+import { chooseLateRecords } from "./late-records.ts";
+import { isMarkedLeftBehind } from "./left-behind-marker.ts";
+import { keepOwnFiles } from "./own-files.ts";
 import type { Say } from "./start-options.ts";
 
-/**
- * The node's own files, which are copied to the new directory. `followed.db` caches other regions' machines, and so
- * stays valid when this region is restored. `silent.json` is left behind, because an agent that switches late may have
- * listed the running peers that switched before it.
- */
-const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
+/** How many records a line of the log names. */
+const RECORDS_NAMED_MAX = 20;
 
 export interface CarryOverOptions {
   /** The old data directory. */
@@ -29,58 +35,73 @@ export interface CarryOverOptions {
   readonly say: Say;
 }
 
-/** `newDatabase` does not exist if the node starts empty. */
+/** `newDatabase` does not exist if the node starts empty. The caller syncs the new directory. */
 export async function carryOver(options: CarryOverOptions, newDatabase: string): Promise<void> {
-  if (existsSync(newDatabase)) {
-    carryOverRows(options, newDatabase);
-    if (options.record !== undefined) await settleLeases(options, options.record, newDatabase);
+  const { nodeDir, record, nowMs, say } = options;
+  const oldDatabase = join(nodeDir, DATABASE_FILE);
+  const startsEmpty = !existsSync(newDatabase);
+  if (!startsEmpty && existsSync(oldDatabase)) {
+    const state = await withSelect(oldDatabase, async (old) =>
+      withSelect(newDatabase, async (restored) => compare(options, { old, restored, newDatabase })),
+    );
+    // The writes are dated as early as possible, so that they lose against what other agents have written since.
+    const editor = { node: newNodeId(), wallMs: Math.floor(record?.atMs ?? nowMs) };
+    if (state !== undefined) saveUnfitRows(writeCarriedState(newDatabase, state, editor), dirname(newDatabase), say);
   }
-  await keepOwnFiles(options.nodeDir, dirname(newDatabase));
+  await keepOwnFiles(nodeDir, dirname(newDatabase), say, { startsEmpty });
 }
 
-async function keepOwnFiles(from: string, to: string): Promise<void> {
-  for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
+interface Databases {
+  readonly old: Select;
+  readonly restored: Select;
+  readonly newDatabase: string;
 }
 
-function carryOverRows({ nodeDir: oldDir, say, nowMs }: CarryOverOptions, newDatabasePath: string): void {
-  const revocations = revocationsIn(oldDir, say);
-  const writer = { node: newNodeId(), wallMs: Math.floor(nowMs) };
-  revokeTokensIn(newDatabasePath, revocations, writer);
-  try {
-    const oldPath = join(oldDir, DATABASE_FILE);
-    if (generationIn(oldPath) !== undefined)
-      copyRevocations(newDatabasePath, oldPath, { ...writer, node: newNodeId() });
-  } catch (thrown) {
-    say("cannot copy the old database's revocations of hosts and certificates", { reason: messageOf(thrown) });
+/** Returns undefined if the old database has no data. */
+async function compare(
+  { nodeDir, record, nowMs, say }: CarryOverOptions,
+  { old, restored, newDatabase }: Databases,
+): Promise<CarriedState | undefined> {
+  const unreadable =
+    (what: string) =>
+    (thrown: unknown): undefined =>
+      void say(`cannot read ${what} in the old database`, { reason: messageOf(thrown) });
+  const identity = await readIdentity(old).catch(unreadable("anything"));
+  if (identity === undefined) return undefined;
+  const { node, generation: oldGeneration } = identity;
+
+  const { hasDrops, ...timestamps } = await readRestoredFacts(restored);
+  const wasRunning = record?.running?.includes(node) === true || isMarkedLeftBehind(nodeDir);
+  const { writes, doubtful } = chooseLateRecords(
+    await readPreservedRecords(old, unreadable("some tokens, orders or events")),
+    await readPreservedRecords(restored, rethrow),
+    { ...timestamps, record, oldGeneration, wasRunning, nowMs },
+  );
+  if (writes.length > 0) say("carrying over late changes to tokens, orders and events", { changes: writes.length });
+  if (doubtful.length > 0) {
+    const records = doubtful.slice(0, RECORDS_NAMED_MAX).map(({ id }) => id);
+    const details = { changes: doubtful.length, records: records.join(" ") };
+    say("some changes to tokens, orders or events may be outdated, and stay only in the old database", details);
   }
-  keepOwnRows(oldDir, newDatabasePath, say);
+
+  const comparison =
+    record && (await compareLeases(old, restored, BigInt(record.floor)).catch(unreadable("the leases")));
+  return {
+    records: writes,
+    leases: record && comparison && keptLeases(comparison, record, oldGeneration, dirname(newDatabase)),
+    droppedRowsFrom: hasDrops ? join(nodeDir, DATABASE_FILE) : undefined,
+    onUnreadable: unreadable("this worker's rows"),
+  };
 }
 
-/**
- * A region can automatically remove an unreachable worker and delete its rows, although the worker is still running.
- * If the restored database at `restoredPath` records such a removal of this worker, this saves copies of the rows
- * from the old database, so that the agent can write them again.
- */
-function keepOwnRows(nodeDir: string, restoredPath: string, say: Say): void {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    if (existsSync(database)) keepDroppedRows(restoredPath, database);
-  } catch (thrown) {
-    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
-  }
+async function readIdentity(select: Select): Promise<{ node: string; generation: number } | undefined> {
+  if ((await select(["1"], "sqlite_schema WHERE name = '_patina_meta'", [])).length === 0) return undefined;
+  const rows = await select(["key", "value"], "_patina_meta WHERE key IN ('node', 'generation')", []);
+  const meta = new Map(rows.map(([key, value]) => [key, String(value)]));
+  const generation = meta.get("generation");
+  return generation === undefined ? undefined : { node: meta.get("node") ?? "", generation: Number(generation) };
 }
 
-/**
- * Reads the revocations in the old database, because a restore must not make a revoked token valid again. The restore
- * command also collects revocations, but may have missed some if this node was down, or if they arrived later.
- */
-function revocationsIn(nodeDir: string, say: Say): ReadonlySet<string> {
-  const database = join(nodeDir, DATABASE_FILE);
-  try {
-    const hasOldData = generationIn(database) !== undefined;
-    if (hasOldData) return revokedTokenIdsIn(database);
-  } catch (thrown) {
-    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
-  }
-  return new Set();
+function rethrow(thrown: unknown): never {
+  throw thrown;
 }

@@ -16,10 +16,10 @@ let region: Rollbacks;
 let checkpoint: Manifest;
 
 const oldDir = (generation = 2): string => `${region.dirOf(1)}.replaced-by-generation-${generation}`;
-const idsIn = (path: string): unknown[] =>
+const idsIn = (path: string): string[] =>
   readFileSync(path, "utf8")
     .split("\n")
-    .flatMap((line) => (line === "" ? [] : (JSON.parse(line) as SalvagedRow).values["id"]));
+    .flatMap((line) => (line === "" ? [] : String((JSON.parse(line) as SalvagedRow).values["id"])));
 
 beforeEach(async () => {
   region = new Rollbacks();

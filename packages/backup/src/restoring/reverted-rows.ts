@@ -1,7 +1,7 @@
 /**
  * Saves the rows that an operator's restore reverts, so that `patina salvage replay` can write them back. That takes too
  * long for a switch, which therefore only leaves a marker in the old directory. The agent that then runs on the new
- * database has `saveRevertedRows` called in a child process; see `../salvage/row-saver.ts`.
+ * database has `saveRevertedRows` called in a child process; see `row-saver.ts`.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";

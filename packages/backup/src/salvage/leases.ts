@@ -6,21 +6,17 @@
  * killed meanwhile therefore repeats the work from its unchanged old database.
  */
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { messageOf } from "@patina/base";
-import { DATABASE_FILE, type GenerationRecord } from "@patina/checkpoint";
+import { join } from "node:path";
+import type { GenerationRecord } from "@patina/checkpoint";
 import {
-  carryOverLeases,
-  compareLeases,
   decodeKey,
   defaultDatabaseLimits,
   encodeKey,
-  generationIn,
   type LeaseComparison,
   type ReplicatedDatabase,
-  selectIn,
+  type SalvagedRow,
 } from "@patina/database";
-import { newNodeId, writeDurably } from "@patina/system";
+import { writeDurably } from "@patina/system";
 import { z } from "zod";
 import { findPendingFiles, findUnsavedDirectories } from "./pending-files.ts";
 
@@ -40,37 +36,32 @@ const revertedSchema = z.object({
 
 type Reverted = z.infer<typeof revertedSchema>;
 
-interface Options {
-  readonly nodeDir: string;
-  readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
+/**
+ * Returns the leases to carry over. If the restore reverts them instead, this notes their rows in the new data directory,
+ * `newDir`.
+ */
+export function keptLeases(
+  comparison: LeaseComparison,
+  record: GenerationRecord,
+  oldGeneration: number,
+  newDir: string,
+): LeaseComparison | undefined {
+  if (comparison.leases.length === 0) return undefined;
+  // An agent that has missed an earlier restore may still have the bad rows that the earlier restore removed.
+  const isReverted = record.keepLeased !== true || oldGeneration < oldestKeptGeneration(record, comparison.node);
+  if (!isReverted) return comparison;
+  writeDurably(join(newDir, REVERTED_FILE), JSON.stringify(revertedOf(comparison, record)));
+  return undefined;
 }
 
-/** Call it after the old database in `nodeDir` has closed. `restored` is the path of the new database. */
-export async function settleLeases(
-  { nodeDir, say }: Options,
-  record: GenerationRecord,
-  restored: string,
-): Promise<void> {
-  const old = join(nodeDir, DATABASE_FILE);
-  let comparison: LeaseComparison;
-  let oldGeneration: number | undefined;
-  try {
-    oldGeneration = generationIn(old);
-    if (oldGeneration === undefined) return;
-    comparison = await compareLeases(selectIn(old), restored, BigInt(record.floor));
-  } catch (thrown) {
-    return say("cannot read the leases in the old database", { reason: messageOf(thrown) });
-  }
-  if (comparison.leases.length === 0) return;
-  // An agent that has missed an earlier restore may still have the bad rows that the earlier restore removed.
-  if (record.keepLeased !== true || oldGeneration < oldestKeptGeneration(record, comparison.node))
-    return writeDurably(join(dirname(restored), REVERTED_FILE), JSON.stringify(revertedOf(comparison, record)));
-
-  // The writes are dated as early as possible, so that they lose against what other agents have written since.
-  const unfit = carryOverLeases(restored, comparison, { node: newNodeId(), wallMs: record.atMs });
+export function saveUnfitRows(
+  unfit: readonly SalvagedRow[],
+  newDir: string,
+  say: (message: string, details: Readonly<Record<string, string | number>>) => void,
+): void {
   if (unfit.length === 0) return;
   const lines = unfit.map((row) => `${JSON.stringify(row)}\n`);
-  writeDurably(join(dirname(restored), UNFIT_ROWS_FILE), lines.join(""), 0o600);
+  writeDurably(join(newDir, UNFIT_ROWS_FILE), lines.join(""), 0o600);
   say("saved the leased rows that do not fit the restored database", { rows: unfit.length, file: UNFIT_ROWS_FILE });
 }
 

@@ -14,17 +14,21 @@ import type { SalvageFile, SalvagePort, UnsavedRows } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
 import { type PendingFile, findPendingFiles } from "./pending-files.ts";
-import type { RowSaver } from "./row-saver.ts";
+
+/** Writes the files of a restore's reverted rows. */
+interface Saver extends Pick<SalvagePort, "unsaved"> {
+  untilSettled(): Promise<void>;
+}
 
 export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
   readonly #cluster: string;
   readonly #onDismissed: () => void;
-  readonly #saver: RowSaver | undefined;
+  readonly #saver: Saver | undefined;
   /** Caches ids by path, because computing an id reads the whole file. `version` is the file's size and mtime. */
   readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
 
-  constructor(nodeDir: string, cluster: string, onDismissed: () => void, saver?: RowSaver) {
+  constructor(nodeDir: string, cluster: string, onDismissed: () => void, saver?: Saver) {
     this.#nodeDir = resolve(nodeDir);
     this.#cluster = cluster;
     this.#onDismissed = onDismissed;
@@ -58,7 +62,7 @@ export class SalvageFiles implements SalvagePort {
     return `${texts.join(", and ")}: ${this.#remedy(flags)}`;
   }
 
-  unsaved(): UnsavedRows[] {
+  unsaved(): readonly UnsavedRows[] {
     return this.#saver?.unsaved() ?? [];
   }
 

@@ -2,7 +2,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { RowWrite } from "@patina/base";
+import { assert, heldVersions, type RowWrite } from "@patina/base";
 import { type Manifest, MemoryObjectStore, openGeneration, takeCheckpoint } from "@patina/checkpoint";
 import { ReplicatedDatabase, takeImage } from "@patina/database";
 import { newDbId } from "@patina/system";
@@ -11,7 +11,9 @@ import { timestampFloorOf } from "../restoring/restore-chains.ts";
 import type { StartOptions } from "../restoring/start-options.ts";
 import { factsOfCheckpoint } from "../taking/facts.ts";
 
-const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, body TEXT);";
+const BYTES_MAX = 1 << 24;
+const SCHEMA = `-- @owner worker
+CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, body TEXT, worker TEXT);`;
 
 export const nodeOf = (host: number): string => String(host).repeat(32);
 export const put = (id: string, body = ""): RowWrite => ({ table: "t", values: { id, body } });
@@ -47,6 +49,16 @@ export class Rollbacks implements Disposable {
   write(host: number, ...rows: RowWrite[]): void {
     const [outcome] = this.at(host, (database) => database.commit([{ kind: "rows", rows }], (this.nowMs += 1000)));
     if (outcome?.ok === false) throw outcome.error;
+  }
+
+  /** Delivers everything that one host has to another, as replication would. */
+  replicate(from: number, to: number): void {
+    const extracts = this.at(from, (database) =>
+      [...database.holdings()].map(([origin, it]) => database.extract(origin, heldVersions(it), BYTES_MAX)),
+    );
+    this.at(to, (database) => {
+      for (const { changes } of extracts) assert(database.apply(changes).quarantined.length === 0, "the changes fit");
+    });
   }
 
   async checkpointOf(host: number): Promise<Manifest> {

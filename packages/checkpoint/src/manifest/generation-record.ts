@@ -32,6 +32,18 @@ const generationSchema = z.object({
    * agent had yet to apply the previous restore.
    */
   keepLeasedFrom: z.record(z.string(), z.number()).optional(),
+  /**
+   * How far the restore has copied the tokens, orders and events of `generation`. Agents carry over the rest. `versions`
+   * has the ranges that were read, by `shortOrigin`, and `latest` is their latest timestamp. Stored by 0.7.0 and earlier
+   * without this field.
+   */
+  copied: z
+    .object({
+      generation: z.number().int(),
+      versions: z.record(z.string(), z.string().regex(/^[\d,-]*$/)),
+      latest: z.string().regex(/^\d{1,20}$/),
+    })
+    .optional(),
   atMs: timeSchema,
   by: z.string(),
   /** The node ids of the agents that were running. Stored by 0.5.0 and earlier without this field and the next. */
@@ -48,6 +60,11 @@ const generationSchema = z.object({
 });
 
 export type GenerationRecord = z.infer<typeof generationSchema>;
+
+/** Shortens an origin to the start of its node id and the end of its database id, because a record must stay small. */
+export function shortOrigin(origin: string): string {
+  return origin.slice(0, 8) + origin.slice(-8);
+}
 
 /** Reads and validates a generation's record. Throws a damage error if it is missing or invalid, and has no copy. */
 export async function readGeneration(

@@ -32,6 +32,7 @@ export interface OpenGeneration {
   readonly by: string;
   readonly keepLeased?: boolean;
   readonly keepLeasedFrom?: Record<string, number>;
+  readonly copied?: GenerationRecord["copied"];
   readonly running?: string[];
   readonly inTurns?: boolean;
   /** The JSON state that the restore command needs to resume after an interruption. */

@@ -159,7 +159,7 @@ function rewrittenTest(db: Database): (row: SalvagedRow, node: string) => boolea
 }
 
 function toSqlValue(value: SalvagedRow["values"][string]): SqlValue {
-  return Array.isArray(value) ? Buffer.from(value) : (value as SqlValue);
+  return Array.isArray(value) ? Buffer.from(value) : value;
 }
 
 /** Returns a test for whether writing a saved row or deletion back would leave the values in `db` as they are. */

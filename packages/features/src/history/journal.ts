@@ -61,6 +61,10 @@ const CACHE_KIB = 16 << 10;
 /** The most changes that one call of `prune` deletes. */
 const PRUNED_MAX = 2000;
 const RUNS_MAX = 100;
+/** A change that is dated further ahead than this was written by a wrong clock. */
+const AHEAD_MS_MAX = 60_000;
+/** How many changes one step of `lowerFutureDates` looks at. */
+const LOWERED_PER_STEP = 5000;
 /** The write-ahead log should be restarted once it has this many pages. */
 const LOG_PAGES_MAX = 1000;
 
@@ -106,6 +110,8 @@ export class HistoryJournal {
   readonly weights = new PresentWeights((sql) => this.#sql(sql));
   /** The saved fingerprint, as read on opening. If the replica still matches it, the journal has missed nothing. */
   readonly fingerprint: string | undefined;
+  /** When the journal was last opened before this time. Undefined for a new file. */
+  readonly lastOpenedMs: number | undefined;
 
   /** Opens or creates the file, and starts recording. `boot` is the host's boot id: a reboot voids the fingerprint. */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
@@ -119,6 +125,7 @@ export class HistoryJournal {
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
       this.fingerprint = readFingerprint((sql) => this.#sql(sql), boot);
+      this.lastOpenedMs = this.#sql("SELECT began FROM runs ORDER BY rowid DESC").pluck().get() as number | undefined;
       this.beginRecordingPeriod(nowMs);
       this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
@@ -150,20 +157,20 @@ export class HistoryJournal {
   }
 
   /** Compares each row with its last known state, and records any difference. */
-  record(observations: readonly RowObservation[]): void {
+  record(observations: readonly RowObservation[], nowMs = Infinity): void {
     const batch = new Map<string, RowObservation>();
     for (const observation of observations) {
       // A row's second observation must be compared with its first.
       if (batch.has(observation.id)) {
-        this.#recordDistinct([...batch.values()]);
+        this.#recordDistinct([...batch.values()], nowMs);
         batch.clear();
       }
       batch.set(observation.id, observation);
     }
-    if (batch.size > 0) this.#recordDistinct([...batch.values()]);
+    if (batch.size > 0) this.#recordDistinct([...batch.values()], nowMs);
   }
 
-  #recordDistinct(observations: readonly RowObservation[]): void {
+  #recordDistinct(observations: readonly RowObservation[], nowMs: number): void {
     const sinceMs = this.completeSinceMs;
     const defaultWeight = this.weights.areComplete ? WEIGHTS.usual : undefined;
     const present = this.#findPresent(observations);
@@ -192,9 +199,7 @@ export class HistoryJournal {
       const isDescribed = description !== null || descriptionBefore !== null;
       const from = before && encodeState(before.value, weightBefore, descriptionBefore, isDescribed);
       this.#ensureTransaction();
-      // Never let a row's time go backwards. If another agent takes over the row, that agent's write wins even if its
-      // clock is behind, so `atMs` can be earlier than the previous change.
-      const at = Math.max(atMs, before?.at ?? 0);
+      const at = dateOfChange(atMs, before?.at ?? 0, nowMs);
       if (isDescribed) this.#setDescription(observation, at, description);
       // A row that was deleted, or now belongs to another app, is recorded as a removal from its previous app.
       const hasLeftApp = before !== undefined && before.app !== row?.app;
@@ -261,6 +266,17 @@ export class HistoryJournal {
       this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(afterLastDeletedMs);
     }
     return deletedTimes.length === PRUNED_MAX;
+  }
+
+  /** Moves the changes that a wrong clock has dated in the future back to `toMs`, a batch at each step. */
+  *lowerFutureDates(nowMs: number, toMs: number): Generator<void, void, void> {
+    const { first, last } = this.sequence;
+    for (let from = first; from <= last; from += LOWERED_PER_STEP) {
+      this.#ensureTransaction();
+      const sql = "UPDATE changes SET at = ? WHERE seq >= ? AND seq < ? AND at > ?";
+      this.#sql(sql).run(toMs, from, from + LOWERED_PER_STEP, nowMs + AHEAD_MS_MAX);
+      yield;
+    }
   }
 
   get completeSinceMs(): number {
@@ -344,6 +360,15 @@ export class HistoryJournal {
     this.#statements.set(sql, statement);
     return statement;
   }
+}
+
+/**
+ * A row's time does not go backwards. If another agent takes over the row, that agent's write wins even if its clock is
+ * behind, so `atMs` can be earlier than the previous change. But a date in the future must not outlast the restore that
+ * has corrected it.
+ */
+function dateOfChange(atMs: number, previousMs: number, nowMs: number): number {
+  return previousMs > nowMs + AHEAD_MS_MAX ? atMs : Math.max(atMs, previousMs);
 }
 
 /** True for an error that only a damaged file causes. */

@@ -54,6 +54,12 @@ export class MachineRows {
     return JSON.stringify([this.shape, this.tables.map((table) => digests[table])]);
   }
 
+  /** When the restore that began this generation was committed, or 0 if there was none. */
+  restoredAtMs(): number {
+    const [[floor] = []] = this.#database.read("SELECT value FROM _patina_meta WHERE key = 'floor'");
+    return hlcToMs(BigInt(String(floor ?? 0)));
+  }
+
   count(): number {
     const countOf = (table: string): number =>
       Number(this.#database.read(`SELECT count(*) FROM ${quoteName(rowsTable(table))}`)[0]?.[0]);

@@ -41,6 +41,11 @@ const ROWS_AT_ONCE = 500;
 const LOG_WAIT_MS = 2000;
 /** How long `patina status` reports that a damaged journal was replaced. */
 const DAMAGE_SHOWN_MS = 3_600_000;
+/**
+ * After a restore, the agent's peers and clients all reconnect at once. For `firstMs`, the scan therefore rests for
+ * `restRatio` times as long as each of its steps took.
+ */
+const AFTER_RESTORE = { firstMs: 10_000, restRatio: 9 };
 /** A value of `#savedMs` that makes a save due at once. */
 const NEVER_SAVED = -Infinity;
 
@@ -59,6 +64,7 @@ export class Recorder {
   /** Why the journal last failed, worded to follow "this agent's history". A successful step clears it. */
   #failure: string | undefined;
   #isClosing = false;
+  readonly #startedMs = monotonicMs();
   /** Set while another thread is checkpointing the write-ahead log. Steps pause, because a write would block. */
   #walCheckpoint: Promise<void> | undefined;
   /** The last replacement of a damaged file, for the finding `damaged-history`. */
@@ -157,11 +163,17 @@ export class Recorder {
       this.#failure = undefined;
       // Continue once the agent's other work has had its turn, or else sleep until the next save is due.
       const hasWorkLeft = this.#hasMoreToPrune || this.#copier.hasRowsLeft;
-      if (hasWorkLeft) this.#timer.runAfterYield(monotonicMs() - beganMs);
+      if (hasWorkLeft) this.#continueAfter(monotonicMs() - beganMs);
       else this.#timer.idleFor(this.#msUntilSaving(journal));
     } catch (thrown) {
       this.#closeAndRetry(thrown);
     }
+  }
+
+  #continueAfter(workedMs: number): void {
+    const isResting = this.#copier.isFirstScanAfterRestore && monotonicMs() - this.#startedMs < AFTER_RESTORE.firstMs;
+    if (isResting) this.#timer.runAfter(workedMs * AFTER_RESTORE.restRatio);
+    else this.#timer.runAfterYield(workedMs);
   }
 
   /** Opens the journal if necessary, and starts a scan if one is needed. */

@@ -5,11 +5,14 @@
  * - The queue holds the keys of rows that the agent has reported as changed. This is the usual way.
  * - A scan goes through all rows, a page per batch, to find changes that were never queued. One is needed if rows
  *   changed while the journal was closed, if the queue has overflowed, or if the schema has changed.
+ *
+ * The journal outlives a restore of the region, so the next scan finds the rows that the restore has reverted. They
+ * have their old timestamps again, or have vanished without a tombstone, and are recorded at the time of the restore.
  */
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
-import { type HistoryJournal, type RowName } from "./journal.ts";
+import { type HistoryJournal, type RowName, type RowObservation } from "./journal.ts";
 import { MachineRows, type Row } from "./machine-rows.ts";
 
 /** About a millisecond of work. */
@@ -17,8 +20,10 @@ export const ROWS_PER_STEP = 100;
 /** If more rows are queued, the queue is discarded, the history gets a gap, and all rows are scanned instead. */
 const QUEUED_MAX = 100_000;
 
+type Agent = Pick<Daemon, "database"> & { readonly log: Pick<Daemon["log"], "info"> };
+
 export class RowCopier {
-  readonly #daemon: Daemon;
+  readonly #daemon: Agent;
   readonly #addressColumn: string;
   readonly #nowMs: () => number;
   /** Reads the replica's rows under the current schema. */
@@ -30,8 +35,11 @@ export class RowCopier {
   #scan: Generator<void, void, void> | undefined;
   /** How many rows the current scan has read, for the log. */
   #rowsRead = 0;
+  /** The time of the last restore, or 0 unless the journal began before it. */
+  #restoredAtMs = 0;
+  #isFirstScanAfterRestore = false;
 
-  constructor(daemon: Daemon, addressColumn: string, nowMs: () => number) {
+  constructor(daemon: Agent, addressColumn: string, nowMs: () => number) {
     this.#daemon = daemon;
     this.#addressColumn = addressColumn;
     this.#nowMs = nowMs;
@@ -48,6 +56,10 @@ export class RowCopier {
 
   get isScanning(): boolean {
     return this.#scan !== undefined;
+  }
+
+  get isFirstScanAfterRestore(): boolean {
+    return this.#isFirstScanAfterRestore;
   }
 
   get hasRowsLeft(): boolean {
@@ -86,6 +98,9 @@ export class RowCopier {
   /** Starts a scan, unless the replica still has the fingerprint that the journal last saved. */
   onJournalOpened(journal: HistoryJournal): void {
     this.#rowsRead = 0;
+    const restoredAtMs = this.#replica.restoredAtMs();
+    this.#restoredAtMs = journal.completeSinceMs < restoredAtMs ? restoredAtMs : 0;
+    this.#isFirstScanAfterRestore = (journal.lastOpenedMs ?? Infinity) < restoredAtMs;
     const isUpToDate = journal.fingerprint === this.#replica.fingerprint();
     if (isUpToDate) this.#markCaughtUp(journal);
     else this.#scan = this.#scanAllRows(journal);
@@ -108,11 +123,20 @@ export class RowCopier {
     if (done === true) this.#markCaughtUp(journal);
   }
 
-  #copy(journal: HistoryJournal, rows: readonly Row[]): void {
-    journal.record(this.#replica.observe(rows, this.#nowMs()));
+  #copy(journal: HistoryJournal, rows: readonly Row[], vanishedAtMs = this.#nowMs()): void {
+    this.#record(journal, this.#replica.observe(rows, vanishedAtMs));
+  }
+
+  #record(journal: HistoryJournal, observations: readonly RowObservation[]): void {
+    const atMs = this.#restoredAtMs;
+    journal.record(
+      observations.map((it) => (it.atMs < atMs ? { ...it, atMs } : it)),
+      this.#nowMs(),
+    );
   }
 
   *#scanAllRows(journal: HistoryJournal): Generator<void, void, void> {
+    if (this.#isFirstScanAfterRestore) yield* journal.lowerFutureDates(this.#nowMs(), this.#restoredAtMs - 1);
     for (const table of this.#replica.tables) yield* this.#findNewAndChangedRows(journal, table);
     // With an empty queue, the journal now has every row of the replica. If the counts match, it has no deleted rows.
     if (this.#queue.length === 0 && journal.rowCount === this.#replica.count()) return;
@@ -124,7 +148,7 @@ export class RowCopier {
     for (;;) {
       const { observations, last: lastKey } = this.#replica.page(table, afterKey, ROWS_PER_STEP);
       this.#rowsRead += observations.length;
-      journal.record(observations);
+      this.#record(journal, observations);
       yield;
       const isLastPage = lastKey === undefined;
       if (isLastPage) return;
@@ -140,7 +164,7 @@ export class RowCopier {
       if (page.length === 0) return;
       this.#rowsRead += page.length;
       const rows = page.map(({ table, key }) => ({ table, key: decodeKey(key, key.length) }));
-      this.#copy(journal, rows);
+      this.#copy(journal, rows, this.#isFirstScanAfterRestore ? this.#restoredAtMs : this.#nowMs());
       yield;
     }
   }
@@ -148,6 +172,7 @@ export class RowCopier {
   #markCaughtUp(journal: HistoryJournal): void {
     journal.weights.markComplete();
     this.#scan = undefined;
+    this.#isFirstScanAfterRestore = false;
     this.#daemon.log.info({ rowsRead: this.#rowsRead }, "history has every machine");
     this.#rowsRead = 0;
   }

@@ -94,7 +94,7 @@ async function commit(restore: RestoreCluster, objects: ObjectStore, built: Buil
     const plan = { ...withLeases, ...judgeStages(restore, built, await staging.build(bytes)) };
     say(`opening generation ${generation}`);
     restore.onStage?.("opening", generation);
-    await openNextGeneration(restore, objects, manifest, plan);
+    await openNextGeneration(restore, objects, manifest, plan, built.database.copied);
     return { plan, survey };
   } catch (thrown) {
     await staging.discard();

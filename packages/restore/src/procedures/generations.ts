@@ -89,6 +89,7 @@ export async function openNextGeneration(
   objects: ObjectStore,
   initialCheckpoint: Manifest,
   plan: RestorePlan,
+  copied?: GenerationRecord["copied"],
 ): Promise<void> {
   const { cluster, reason, asked: requester } = restore;
   const atMs = Math.floor(await objects.now());
@@ -104,6 +105,7 @@ export async function openNextGeneration(
     atMs,
     ...(plan.switching && { running: plan.switching.nodes, inTurns: plan.switching.inTurns }),
     by: requester === undefined ? "patina" : [requester.by, requester.user].filter(Boolean).join(" as "),
+    ...(copied && { copied }),
     // `refused` lists the checkpoints that the restore did not trust, such as those of a revoked host.
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
     resume: JSON.stringify({ request: requestIdentity(restore), plan: withoutFaults(plan) }),

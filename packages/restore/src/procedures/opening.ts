@@ -10,9 +10,10 @@
  */
 import { keyOfGeneration, tipOf } from "@patina/backup";
 import type { RowWrite } from "@patina/base";
-import type { Manifest, ObjectStore } from "@patina/checkpoint";
+import type { GenerationRecord, Manifest, ObjectStore } from "@patina/checkpoint";
 import { eventEndRow, eventStartRow, prepareNextGeneration } from "@patina/database";
 import { newNodeId } from "@patina/system";
+import { copiedVersions } from "./copied-versions.ts";
 import { currentRecords } from "./current-records.ts";
 import { presentMs } from "./future-timestamps.ts";
 import type { RestoreCluster } from "./request.ts";
@@ -27,6 +28,7 @@ export interface InitialDatabase extends RestoredData {
   readonly origin: string;
   /** When the database was built, by the store's clock. */
   readonly atMs: number;
+  readonly copied: GenerationRecord["copied"];
 }
 
 /**
@@ -75,7 +77,8 @@ async function completeDatabase(
   });
   // A branch is a full checkpoint followed by incremental checkpoints, so its last entry is the restored state.
   const restoredCheckpoint = data.branches[0]?.at(-1);
-  return { ...data, parent: isFromOtherFleet ? undefined : restoredCheckpoint, origin, atMs };
+  const copied = await copiedVersions(objects, restore.cluster, current, survey.generation);
+  return { ...data, parent: isFromOtherFleet ? undefined : restoredCheckpoint, origin, atMs, copied };
 }
 
 /**

@@ -23,6 +23,8 @@ export interface TokenRow {
 export interface ReplicaRecords {
   /** The versions (numbered transactions) that the replica has from each origin, as in `{ a: "1-7,9" }`. */
   readonly holdings: Readonly<Record<string, string>>;
+  /** The latest timestamp of those versions. */
+  readonly latest?: bigint;
   /** Each token's row by id, with the version that wrote it. */
   readonly tokens: ReadonlyMap<string, TokenRow>;
   /** The result of the query `ORDER_ROWS`. */
@@ -35,7 +37,7 @@ type Rows = readonly (readonly unknown[])[];
 
 // `_patina_origins` has one row for each writer. Every replicated row records its last write in hidden columns: the
 // writer (`_patina_origin`, which refers to `idx`), the version (`_patina_version`) and the timestamp (`_patina_hlc`).
-const HOLDINGS = "SELECT origin, head, gaps FROM _patina_origins";
+const HOLDINGS = "SELECT origin, head, gaps, CAST(hlc AS TEXT) FROM _patina_origins";
 const TOKEN_ROWS = `SELECT id, name, scope, hash, expires, origin, _patina_version FROM ${TOKENS.rows} JOIN _patina_origins ON idx = _patina_origin`;
 const HAS_TOKENS = `SELECT 1 FROM sqlite_schema WHERE name = '${TOKENS.rows}'`;
 const ORDER_ROWS = `SELECT worker, kind, active, detail, CAST(_patina_hlc AS TEXT), at FROM ${ORDERS.rows}`;
@@ -81,7 +83,8 @@ function parseRecords(origins: Rows, rows: Rows): ReplicaRecords {
     const values = { id, name, scope, hash, expires: BigInt(expires) };
     return [id, { values, origin, version: Number(version) }] as const;
   });
-  return { holdings: Object.fromEntries(holdings), tokens: new Map(tokens) };
+  const latest = origins.map((row) => BigInt(String(row[3]))).reduce((a, b) => (a > b ? a : b), 0n);
+  return { holdings: Object.fromEntries(holdings), latest, tokens: new Map(tokens) };
 }
 
 /**

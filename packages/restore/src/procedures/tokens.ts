@@ -4,7 +4,7 @@
  * come from several replicas (running agents and the latest checkpoint), which may disagree.
  */
 import { type RowWrite, Ranges } from "@patina/base";
-import { recordKindOf, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@patina/database";
+import { recordKindOf, ORDERS, TOKENS, eventRow, queryImage, ACCESS_RECORDS } from "@patina/database";
 import type { ReplicaRecords, TokenRow } from "./replica-records.ts";
 
 /**
@@ -56,16 +56,22 @@ function isRevocationRecord(id: string): boolean {
 }
 
 /**
- * Returns the orders that are still active. For each worker and kind of order, the latest write wins. A date in the
- * future is lowered to `nowMs`.
+ * Returns the latest write for each worker and kind of order. A date in the future is lowered to `nowMs`. Cancelled orders
+ * are kept for their dates, which stop an agent that has missed a cancellation from carrying the order over.
  */
 export function mergeOrders(replicas: readonly ReplicaRecords[], nowMs: number): RowWrite["values"][] {
   const writes = replicas.flatMap(({ orders = [] }) => orders.map(parseOrder));
   const oldestFirst = writes.toSorted((a, b) => Number(BigInt(a.timestamp) - BigInt(b.timestamp)));
   const latest = new Map(oldestFirst.map((order) => [JSON.stringify([order.worker, order.kind]), order]));
   return [...latest.values()]
-    .filter(({ isActive }) => isActive)
-    .map(({ worker, kind, detail, atMs }) => ({ worker, kind, active: 1n, detail, at: BigInt(Math.min(atMs, nowMs)) }));
+    .filter(({ kind }) => recordKindOf(ORDERS.table, kind)?.restore !== "as-checkpointed")
+    .map(({ worker, kind, isActive, detail, atMs }) => ({
+      worker,
+      kind,
+      active: BigInt(isActive),
+      detail,
+      at: BigInt(Math.min(atMs, nowMs)),
+    }));
 }
 
 /** Names the columns of an order's row. `timestamp` is used to sort the writes, and `atMs` is the order's date. */

@@ -9,9 +9,9 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { UnsavedRows } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { moveDurably, OneShotProcess, removeDurably, writeDurably } from "@patina/system";
-import type { SaveRequest } from "../restoring/reverted-rows.ts";
-import type { Say } from "../restoring/start-options.ts";
-import { findUnsavedDirectories, type OldDirectory, SAVED_MARKER, UNSAVED_MARKER } from "./pending-files.ts";
+import type { SaveRequest } from "./reverted-rows.ts";
+import type { Say } from "./start-options.ts";
+import { findUnsavedDirectories, type OldDirectory, SAVED_MARKER, UNSAVED_MARKER } from "../salvage/pending-files.ts";
 
 export const SAVING_LIMITS = {
   /** The pause after a failure doubles from the minimum to the maximum. */

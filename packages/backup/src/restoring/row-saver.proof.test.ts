@@ -6,7 +6,7 @@ import type { SalvagedRow } from "@patina/database";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { put, Rollbacks, without } from "../testing/rollbacks.ts";
 import { RowSaver, SAVING_LIMITS } from "./row-saver.ts";
-import { SalvageFiles } from "./salvage-files.ts";
+import { SalvageFiles } from "../salvage/salvage-files.ts";
 
 const SOON = { timeout: 120_000 };
 const ignore = (): void => undefined;
@@ -15,10 +15,10 @@ let region: Rollbacks;
 let checkpoint: Manifest;
 
 const oldDir = (generation = 2): string => `${region.dirOf(1)}.replaced-by-generation-${generation}`;
-const idsIn = (path: string): unknown[] =>
+const idsIn = (path: string): string[] =>
   readFileSync(path, "utf8")
     .split("\n")
-    .flatMap((line) => (line === "" ? [] : (JSON.parse(line) as SalvagedRow).values["id"]));
+    .flatMap((line) => (line === "" ? [] : String((JSON.parse(line) as SalvagedRow).values["id"])));
 
 function startAgent(limits: Partial<typeof SAVING_LIMITS> = {}): { saver: RowSaver; files: SalvageFiles } {
   const nodeDir = region.dirOf(1);

@@ -74,6 +74,8 @@ async function hasFollowed(host: Host): Promise<boolean> {
 
 /** Every acknowledged write must be kept or salvaged. A healthy worker must keep those after its pause. */
 async function lostWrites({ fleet, say }: Stage, run: Run, clients: Clients): Promise<string[]> {
+  // An agent lists its salvage files only once it has written them. One that is down has nothing to add.
+  await Promise.allSettled(fleet.hosts(NEAR).map(async ({ client }) => client.request("/v1/salvage")));
   const salvaged = salvagedIds(fleet);
   const faults: string[] = [];
   for (const writer of clients.series.filter(({ kind }) => kind === "write")) {

@@ -188,13 +188,13 @@ test("the new database is not written if nothing is late, or if the old one is u
   expect(said).toEqual(["cannot read anything in the old database"]);
 });
 
-test("carried timestamps lie above the floor, keep their order, and are never in the future", () => {
+test("carried timestamps lie above the floor, keep their order, and are never in the future", async () => {
   const nowMs = Date.UTC(2027, 0, 1);
   const floor = hlcFromMs(nowMs - DAY);
   const near = (ms: number): fc.Arbitrary<bigint> => fc.bigInt(floor - hlcFromMs(ms), floor + hlcFromMs(ms));
   const timestamp = fc.oneof(near(200), near(DAY), near(nowMs - DAY));
-  fc.assert(
-    fc.property(timestamp, timestamp, fc.option(timestamp, { nil: undefined }), (one, other, latestRead) => {
+  await fc.assert(
+    fc.asyncProperty(timestamp, timestamp, fc.option(timestamp, { nil: undefined }), async (one, other, latestRead) => {
       const [early, late] = one < other ? [one, other] : [other, one];
       const [first, second] = [stampOf(early, floor, latestRead, nowMs), stampOf(late, floor, latestRead, nowMs)];
       expect([first > floor, second <= hlcFromMs(nowMs + 5000)]).toEqual([true, true]);

@@ -64,8 +64,9 @@ async function compare(
 ): Promise<CarriedState | undefined> {
   const unreadable =
     (what: string) =>
-    (thrown: unknown): undefined =>
-      void say(`cannot read ${what} in the old database`, { reason: messageOf(thrown) });
+    (thrown: unknown): undefined => {
+      say(`cannot read ${what} in the old database`, { reason: messageOf(thrown) });
+    };
   const identity = await readIdentity(old).catch(unreadable("anything"));
   if (identity === undefined) return undefined;
   const { node, generation: oldGeneration } = identity;

@@ -63,6 +63,11 @@ async function readRecords({ isOf070 = false, running = [1, 2] } = {}): Promise<
   return async () => region.rollBackTo(initial, { running: running.map(nodeOf), ...(!isOf070 && { copied }) });
 }
 
+async function rollBack(options?: Parameters<typeof readRecords>[0]): Promise<void> {
+  const commit = await readRecords(options);
+  await commit();
+}
+
 /** Switches both hosts, and returns their records once they have replicated. */
 async function converge(): Promise<string[]> {
   for (const host of [1, 2]) await region.start(host, { say });
@@ -103,7 +108,8 @@ describe.each([
     await commit();
     region.write(1, order("", "local-app/old", false), order("", "local-app/new"), drain("contested"));
     region.replicate(1, 2);
-    region.write(2, resume("contested"));
+    region.write(2, resume("contested"), drain("reversed"));
+    region.write(1, resume("reversed"));
     expect(await converge()).toEqual(["drain drained", "event/new", "local-app/new ", "new"]);
     expect(region.at(1, (database) => database.highWater())).toBeLessThan(hlcFromMs(region.nowMs + 1000));
   });
@@ -111,9 +117,7 @@ describe.each([
   test("an agent that switches much later undoes no change of the new generation", async () => {
     writeAhead(aheadMs, 2, put("mistake"));
     region.replicate(2, 1);
-    await (
-      await readRecords({ isOf070 })
-    )();
+    await rollBack({ isOf070 });
     region.write(2, drain("resumed"), drain("kept"), token("revoked"));
     region.replicate(2, 1);
     await region.start(1);
@@ -126,26 +130,22 @@ describe.each([
 test("an agent that was down keeps what only it knew, but revives nothing that the others had ended", async () => {
   region.write(2, drain("only here"), drain("overruled"));
   region.write(1, without(token("old")), resume("old"), resume("overruled"));
-  await (
-    await readRecords({ running: [1] })
-  )();
+  await rollBack({ running: [1] });
+  await region.start(2);
+  expect(recordsAt(2)).not.toContain("old");
   expect(await converge()).toEqual(["drain only here", "local-app/old "]);
 });
 
 test("without the command's versions, an agent that was down brings only revocations, and names the rest", async () => {
   writeAhead(DAY, 2, token("misdated"), token("revoked:host"), without(token("old")));
-  await (
-    await readRecords({ isOf070: true, running: [1] })
-  )();
+  await rollBack({ isOf070: true, running: [1] });
   region.nowMs += 2 * DAY;
   expect(await converge()).toEqual(["drain old", "local-app/old ", "revoked:host"]);
   expect(said).toContain("some changes to tokens, orders or events may be outdated, and stay only in the old database");
 });
 
 test("a token does not return once the new generation has forgotten its deletion", async () => {
-  await (
-    await readRecords()
-  )();
+  await rollBack();
   region.write(1, token("revoked"));
   region.replicate(1, 2);
   await region.start(1);
@@ -163,9 +163,7 @@ test("a token does not return once the new generation has forgotten its deletion
 test("a late removal of a worker deletes the rows that the restore has brought back", async () => {
   const rowOf = (worker: string): RowWrite => ({ table: "t", values: { id: worker, worker } });
   region.write(COMMAND, rowOf("w9"), put("other"));
-  await (
-    await readRecords()
-  )();
+  await rollBack();
   region.write(
     1,
     region.at(1, ({ orders }) => orders.buildWrite("w9", "removal", region.nowMs, [nodeOf(9)])),
@@ -175,9 +173,7 @@ test("a late removal of a worker deletes the rows that the restore has brought b
 });
 
 test("the new database is not written if nothing is late, or if the old one is unreadable", async () => {
-  await (
-    await readRecords()
-  )();
+  await rollBack();
   const image = join(region.dir, "state.db");
   await takeImage(region.pathOf(COMMAND), image);
   const record = undefined;

@@ -62,7 +62,7 @@ function leasedRowsIn(nodeDir: string): unknown {
 
 test("an agent that was stopped while it settled starts with the restored data", async () => {
   const daemon = await startIn(unpack(released.reverted));
-  expect(daemon.database.cluster.generation).toBe(2);
+  expect(daemon.database.cluster.generation).toBe(3);
   expect(daemon.replica.may("accept-writes")).toBe(true);
 });
 

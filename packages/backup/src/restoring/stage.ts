@@ -41,7 +41,7 @@ export interface Adopted {
   readonly quarantine: string | undefined;
 }
 
-type Adopter = Pick<StartOptions, "nodeDir" | "say" | "wallMs">;
+type Adopter = Pick<StartOptions, "nodeDir" | "say" | "wallMs" | "onProgress">;
 
 export async function clocksOf({ wallMs }: Adopter, objects: ObjectStore): Promise<Clocks> {
   const storeMs = await objects.now();
@@ -50,7 +50,7 @@ export async function clocksOf({ wallMs }: Adopter, objects: ObjectStore): Promi
 
 /** `record` is the restore that began the stage's generation, if any. After an error, the old directory is in place. */
 export async function adoptStage(
-  { nodeDir, say, wallMs }: Adopter,
+  { nodeDir, say, wallMs, onProgress }: Adopter,
   stage: Stage,
   record: GenerationRecord | undefined,
 ): Promise<Adopted> {
@@ -66,13 +66,13 @@ export async function adoptStage(
     noteRevertedRows({ nodeDir, say, missedCommit }, fence, record, { startsEmpty: newest === undefined });
 
   const name = unusedQuarantineName(nodeDir, stage.generation);
-  const { quarantine } = await publishStage(directory, { dataDir: nodeDir, quarantineName: name, replace: true }).catch(
-    async (thrown: unknown) => {
-      const moved = `${resolve(nodeDir)}.${name}`;
-      if (existsSync(moved)) await withdrawStage(nodeDir, moved);
-      throw thrown;
-    },
-  );
+  const target = { dataDir: nodeDir, quarantineName: name, replace: true };
+  const publishing = publishStage(directory, target, (phase) => onProgress?.({ phase, done: 1, total: 1 }));
+  const { quarantine } = await publishing.catch(async (thrown: unknown) => {
+    const moved = `${resolve(nodeDir)}.${name}`;
+    if (existsSync(moved)) await withdrawStage(nodeDir, moved);
+    throw thrown;
+  });
   if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
   return { quarantine, restored: newest && { newest, operatorRestore: stage.isInitial ? record : undefined } };
 }

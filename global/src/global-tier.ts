@@ -8,6 +8,7 @@
  *
  * An operator can turn off a feature or some index rows with an emergency "switch".
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import { defaultRouterConfig } from "@patina/placement";
 import { MemoryIndex, type RouterMap } from "@patina/router";
@@ -28,6 +29,9 @@ import { buildApi } from "./router-api.ts";
 import { type Components, type IndexComponents, isSwitchedOff, type Lookups } from "./router-components.ts";
 
 import * as features from "./features.ts";
+
+/** How long a router waits for its index before it serves. Apps that it has yet to load are then unknown. */
+const FIRST_LOAD_WAIT_MS = 1000;
 
 export class GlobalTier {
   readonly #closing = new CleanupStack();
@@ -68,8 +72,10 @@ export class GlobalTier {
     // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader`
     // makes the process exit if a load fails.
     const { memoryIndex, files, indexLoader } = index;
-    indexLoader.reload().catch(() => undefined);
+    const firstLoad = indexLoader.reload().catch(() => undefined);
     files.onSwitched(() => indexLoader.reload());
+    // After a restore, all routers reopen together, so their clients have no other router whose index is loaded.
+    await Promise.race([firstLoad, delay(FIRST_LOAD_WAIT_MS, undefined, { ref: false })]);
 
     const { context, serveOptions } = buildApi(components, lookups);
     await daemon.serve(context, Object.values(features), serveOptions);

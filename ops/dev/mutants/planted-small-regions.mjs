@@ -29,7 +29,7 @@ export const PLANTED_SMALL_REGIONS = [
   },
   {
     name: "small regions: an older replica overwrites a router's cache at once",
-    file: "packages/view/src/link/newer-cache.ts",
+    file: "packages/view/src/link/standing.ts",
     from: "KEEP_MS = 30_000",
     to: "KEEP_MS = 0",
     test: "packages/router/src/views/stale-region.test.ts",

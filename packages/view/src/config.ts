@@ -123,6 +123,8 @@ export interface ViewConfig {
   readonly unknownIdleMs: number;
   /** How long the first lookup of an app waits for its regions. A worker waits twice as long for its router. */
   readonly firstReplyMs: number;
+  /** How long the first lookups of a worker that has missed a restore wait for a lender, before they use its replica. */
+  readonly firstLenderMs: number;
   /** The most requests that may wait for a region at once. Further requests are rejected with `too-many`. */
   readonly waitingMax: number;
   /** The most machines of one app in one region. Started machines are kept first. */
@@ -146,6 +148,7 @@ export const defaultViewConfig: ViewConfig = {
   idleMs: 900_000,
   unknownIdleMs: 60_000,
   firstReplyMs: 1500,
+  firstLenderMs: 3000,
   waitingMax: 4096,
   appMachinesMax: 10_000,
   borrowAfterMs: 7000,

@@ -59,3 +59,4 @@ export type { AppFormat, FeedSource } from "./feed/source.ts";
 export { snapshotAgeFunction } from "./sources/snapshot-age.ts";
 export { withLocalCorrections } from "./worker/amend.ts";
 export { borrowedAgeMs } from "./worker/borrowed-region.ts";
+export type { Handover } from "./worker/handover.ts";

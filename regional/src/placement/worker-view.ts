@@ -15,6 +15,7 @@ import { addViewMetrics } from "@patina/telemetry";
 import {
   defaultViewConfig as viewConfig,
   type Feed,
+  type Handover,
   type OwnRegion,
   type RegionPeers,
   routerLinkConfig,
@@ -63,6 +64,16 @@ export interface WorkerView {
 /** What listeners receive instead of an app's name when any app may have changed. */
 const ALL_APPS = undefined;
 
+/** By node directory. An entry outlives its agent, and also a failed start on the restored database. */
+const handovers = new Map<string, { readonly handover: Handover; readonly expiry: NodeJS.Timeout }>();
+const HANDOVER_KEEP_MS = 60_000;
+
+function keepForNextAgent(dir: string, handover: Handover | undefined): void {
+  if (handover === undefined) return;
+  clearTimeout(handovers.get(dir)?.expiry);
+  handovers.set(dir, { handover, expiry: setTimeout(() => handovers.delete(dir), HANDOVER_KEEP_MS).unref() });
+}
+
 /** Creates and starts the components. They are closed when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { daemon, routers, rules, keepMs } = options;
@@ -81,6 +92,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     connect: connectToRouters,
     routers: () => routers.urlsInOrderFor(daemon.nodeId),
     peers: regionPeers(daemon),
+    handover: handovers.get(daemon.config.node_dir)?.handover,
     own: ownRegion(options, appStates),
     rules,
     keepMs,
@@ -98,6 +110,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 
   daemon.onStop(async () => {
     await file.waitForLogRestart();
+    keepForNextAgent(daemon.config.node_dir, source.borrowed.handOver());
     for (const component of [watchFeed, watches, file, view, source, appStates]) component.close();
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });

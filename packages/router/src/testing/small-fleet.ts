@@ -20,6 +20,7 @@ import {
   defaultViewConfig,
   type DetailLevel,
   Feed,
+  type Handover,
   type LinkConfig,
   type OwnRegion,
   type RegionPart,
@@ -175,6 +176,7 @@ export class SmallFleet {
     viewConfig: Partial<ViewConfig> = {},
     keepMs = 86_400_000,
     copy: Partial<OwnRegion> = {},
+    handover?: Handover,
   ): View {
     const config = { ...defaultViewConfig, ...viewConfig };
     const source = new WorkerSource({
@@ -200,6 +202,7 @@ export class SmallFleet {
       },
       rules: defaultEndpointRules,
       keepMs,
+      handover,
     });
     this.workerSources.push(source);
     return new View({ clock: this.clock, config, source });

@@ -16,6 +16,7 @@ describe.each([0, 3])("with %i routers", (routers) => {
   let second: RegionAgent;
 
   async function listedAfter(ms: number): Promise<string | undefined> {
+    worker.subscribeAndRead("web", "endpoints");
     await fleet.clock.run(ms);
     return idsOf(worker.subscribeAndRead("web", "endpoints"))?.join();
   }
@@ -28,7 +29,16 @@ describe.each([0, 3])("with %i routers", (routers) => {
     for (const peer of [first, second]) Object.assign(peer, state);
   }
 
-  beforeEach(async () => {
+  /** Replaces the worker's agent, as after a failed attempt to switch. */
+  function reopen(): void {
+    const previous = fleet.workerSources.pop();
+    const handover = previous?.borrowed.handOver();
+    previous?.close();
+    const replica = { replyOf: (app: string) => ({ app, part: REVERTED }), isStandalone: () => routers === 0 };
+    worker = fleet.addWorker("iad", {}, undefined, replica, handover);
+  }
+
+  beforeEach(() => {
     fleet = new SmallFleet();
     const peers = fleet.addRegion("iad", 2);
     [first, second] = [must(peers[0], "a peer"), must(peers[1], "a peer")];
@@ -37,11 +47,39 @@ describe.each([0, 3])("with %i routers", (routers) => {
     fleet.place("iad", "web", "restored");
     fleet.areWorkersLeftBehind = true;
     fleet.workersCutOffSinceMs = fleet.clock.monotonicMs() - 1;
-    worker = fleet.addWorker("iad", {}, undefined, {
-      replyOf: (app) => ({ app, part: REVERTED }),
-      isStandalone: () => routers === 0,
-    });
-    await fleet.seen(worker, "web", "endpoints");
+    reopen();
+  });
+
+  test.each<[string, () => void]>([
+    ["its peers are current", () => undefined],
+    ["its peers are stale", () => setPeers({ staleSinceMs: -1 })],
+    ["one peer is frozen", () => fleet.set("frozen", "iad-1")],
+    ["the routers are down", () => fleet.set("down", ...fleet.routers.map((_, i) => `router-${i + 1}`))],
+    ["the routers are frozen", () => fleet.set("frozen", ...fleet.routers.map((_, i) => `router-${i + 1}`))],
+  ])("its first lookup waits for a lender if %s", async (_, fault) => {
+    fault();
+    expect(idsOf(await fleet.seen(worker, "web", "own"))).toEqual(["restored"]);
+  });
+
+  test("without a lender, it answers from its replica after a short wait", async () => {
+    fleet.set("down", "iad-1", "iad-2");
+    expect(idsOf(await fleet.seen(worker, "web", "own"))).toEqual(["bad"]);
+    expect(fleet.clock.monotonicMs() - must(fleet.workersCutOffSinceMs, "a start")).toBeLessThan(4000);
+  });
+
+  test("each next agent of its process keeps the restored lists, also without a lender", async () => {
+    expect(await listedAfter(BORROWED_MS)).toBe("restored");
+    setPeers({ state: "down", generation: 1, ownRows: { web: REVERTED.machines } });
+    await fleet.clock.run(5000);
+    reopen();
+    reopen();
+    expect(idsOf(await fleet.seen(worker, "web", "own"))).toEqual(["restored"]);
+    expect(ageMs()).toBeGreaterThanOrEqual(5000);
+    setPeers({ state: "running" });
+    expect(await listedAfter(20_000)).toBe("restored");
+    setPeers({ generation: 2, ownRows: {} });
+    fleet.place("iad", "web", "deployed");
+    expect(await listedAfter(REDIALED_MS)).toBe("deployed");
   });
 
   test("it never returns to its replica when its lenders fail", async () => {
@@ -73,26 +111,26 @@ describe.each([0, 3])("with %i routers", (routers) => {
     setPeers({ staleSinceMs: 0, ...state });
     expect(await listedAfter(60_000)).toBe("bad");
     setPeers({ restore: {}, isBehind: false, isCutOff: false, generation: 2 });
-    // A peer's first stale response is refused, in case another peer is current.
-    expect(await listedAfter(state.restore === undefined ? 2 * REDIALED_MS : REDIALED_MS)).toBe("restored");
+    // The link tries one other agent every two seconds, and refuses a peer's first stale response.
+    expect(await listedAfter(state.restore === undefined ? 3 * REDIALED_MS : REDIALED_MS)).toBe("restored");
   });
 
-  test("a stale peer does not replace the restored list of another lender", async () => {
-    second.staleSinceMs = -DAY_MS;
-    expect(await listedAfter(BORROWED_MS)).toBe("restored");
-    first.state = "down";
-    fleet.place("iad", "web", "outdated");
-    expect(await listedAfter(60_000)).toBe("restored");
-    // For an app that has no such list, it is still better than the replica.
-    fleet.place("iad", "api", "unseen");
-    expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual(["unseen"]);
-    fleet.place("iad", "api", "updated");
-    expect(await listedAfter(100)).toBe("restored");
-    expect(idsOf(worker.subscribeAndRead("api", "endpoints"))).toEqual(["updated"]);
-    fleet.place("iad", "web", "deployed");
-    second.staleSinceMs = fleet.clock.monotonicMs();
-    expect(await listedAfter(1500)).toBe("deployed");
-  });
+  test.each(["it catches up", "the other lender stays away"])(
+    "a stale peer replaces the restored list of another lender only once %s",
+    async (end) => {
+      second.staleSinceMs = -DAY_MS;
+      expect(await listedAfter(BORROWED_MS)).toBe("restored");
+      first.state = "down";
+      fleet.place("iad", "web", "from-second");
+      expect(await listedAfter(25_000)).toBe("restored");
+      // For an app that has no such list, it is better than the replica. Without routers, the first peer may be back.
+      fleet.place("iad", "api", "unseen");
+      expect(idsOf(await fleet.seen(worker, "api", "endpoints"))).toEqual([routers > 0 ? "unseen" : "bad"]);
+      if (end === "it catches up") second.staleSinceMs = fleet.clock.monotonicMs();
+      expect(await listedAfter(end === "it catches up" ? REDIALED_MS : 15_000)).toBe("from-second");
+      expect(idsOf(worker.subscribeAndRead("api", "endpoints"))).toEqual(["unseen"]);
+    },
+  );
 
   test("an unchanged app's age follows the lag of its lender, in both directions", async () => {
     setPeers({ staleSinceMs: fleet.clock.monotonicMs() });

@@ -16,6 +16,7 @@ import type { Peer } from "./peer.ts";
 import { Peers } from "./peers.ts";
 import { type Caller, type Round, Rounds } from "./rounds.ts";
 import { Staleness } from "./staleness.ts";
+import { HighWaterMark } from "./standing.ts";
 
 const REPLACED = "a healthier agent has replaced it";
 
@@ -55,7 +56,7 @@ export class Link<Part> {
     });
     this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onRoundExhausted(round));
     this.#outages = new Outages(options, this.#peers);
-    this.#newerCache = new NewerCache(this.mirror, options.wouldSetBack);
+    this.#newerCache = new NewerCache(this.mirror, options.mark ?? new HighWaterMark());
   }
 
   // 1. Requests.
@@ -294,7 +295,11 @@ export class Link<Part> {
     peer.noteStatus(answer, nowMs);
     // If iad-1 fails and iad-2 has missed the last minute's changes, a switch to iad-2 would bring back deleted
     // machines. The link's own pings therefore try iad-3 first. A lookup takes the response, since a client is waiting.
-    if (round !== undefined && peer !== this.#peers.primary && this.#newerCache.isNewerThan(answer, request.sentMs)) {
+    if (
+      round !== undefined &&
+      peer !== this.#peers.primary &&
+      this.#newerCache.isNewerThan(peer.api, answer, request.sentMs)
+    ) {
       const isPing = round.callers.length === 0;
       if (isPing)
         return this.#rounds.keepAsFallback(round, { peer, answer, sentMs: request.sentMs }, "its replica is stale");
@@ -318,7 +323,7 @@ export class Link<Part> {
     const hasStalenessChanged = this.staleness.update(sentMs, answer);
     if (hasStalenessChanged && wasStaleSinceMs !== undefined) this.mirror.noteStalenessEnded(wasStaleSinceMs);
     const hasReachabilityChanged = this.#outages.noteResponse();
-    this.#newerCache.onPrimaryAnswer(peer, answer, sentMs);
+    this.#newerCache.onPrimaryAnswer(peer.api, answer, sentMs);
     if (hasStalenessChanged || hasReachabilityChanged) this.#notifyStatusChange();
   }
 

@@ -4,6 +4,7 @@ import type { LinkConfig } from "../config.ts";
 import type { Connect, KnownPlace } from "../wire/messages.ts";
 import type { Columns } from "../wire/parts.ts";
 import type { MirrorOptions } from "./mirror.ts";
+import type { HighWaterMark } from "./standing.ts";
 
 export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "sendToBothPrimaries"> {
   readonly clock: Clock;
@@ -20,8 +21,8 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
   readonly generation?: () => number;
   /** A flawed primary is normally compared with one agent at a time. These agents are also tried every time. */
   readonly preferred?: () => readonly string[];
-  /** For as long as this is true, the agent's data is older than the cache's, and it supplies only uncached apps. */
-  readonly wouldSetBack?: (api: string) => boolean;
+  /** An agent below this mark supplies only uncached apps. By default, the link has its own mark. */
+  readonly mark?: HighWaterMark;
   /** Whether a slow request may also be sent to a second agent. */
   readonly mayHedge?: () => boolean;
   /** Called before each new connection. If it returns false, the request goes to the next agent instead. */

@@ -13,6 +13,8 @@ import { WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel } from "../clock.ts";
 import type { ViewConfig } from "../config.ts";
 import type { SnapshotData } from "../app-snapshot.ts";
+import type { MirrorEntry } from "../link/mirror.ts";
+import { HighWaterMark, leadMs } from "../link/standing.ts";
 import { regionAgeFunction } from "../sources/ages.ts";
 import type { RegionLink } from "../sources/region-state.ts";
 import type { RegionPart } from "../wire/messages.ts";
@@ -20,11 +22,14 @@ import { withLocalCorrections } from "./amend.ts";
 import type { OwnRegion } from "./own-region.ts";
 import { createBorrowingLink, type BorrowingLinkOptions } from "./borrowing-link.ts";
 import { DialBudget } from "./dial-budget.ts";
+import { copiesOf, type Handover } from "./handover.ts";
 
 export interface BorrowedRegionOptions extends BorrowingLinkOptions {
   readonly viewConfig: ViewConfig;
   /** The worker's own replica. */
   readonly own: OwnRegion;
+  /** From the previous agent of this process, if that agent was left behind. */
+  readonly handover?: Handover | undefined;
 }
 
 export interface Borrowed {
@@ -74,9 +79,14 @@ export class BorrowedRegion {
   #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
+  /** Like the link, these start afresh whenever the replica has caught up. */
+  #mark = new HighWaterMark();
+  #inherited: Handover["copies"] = new Map();
 
   constructor(options: BorrowedRegionOptions) {
-    this.#options = options;
+    const { handover, ...lasting } = options;
+    this.#options = lasting;
+    if (handover !== undefined && this.#isLeftBehind) [this.#mark, this.#inherited] = [handover.mark, handover.copies];
     options.own.onChanged((app) => {
       const concernsWholeReplica = app === undefined;
       if (concernsWholeReplica) this.#checkReplica();
@@ -119,13 +129,11 @@ export class BorrowedRegion {
     this.#holdCounts.set(app, (this.#holdCounts.get(app) ?? 0) + 1);
     const isCheckScheduled = this.#cancelCheck !== undefined;
     if (!isCheckScheduled) this.#checkReplica(); // This opens the link if the replica has been stale for long enough.
-    // Request the app, unless borrowing is impossible or the app is already subscribed.
-    // An agent can be left behind from its start, so its first lookups wait for the link to connect.
-    const isConnecting = this.#isLeftBehind && this.#options.clock.monotonicMs() < this.#openedMs + CHECK_EVERY_MS;
-    if (this.#link === undefined || !(this.#hasLender || isConnecting) || this.#link.mirror.get(app) !== undefined)
-      return;
-    this.#link.subscribe(app, WHOLE_ROWS);
-    this.#statuses.set(app, "awaited");
+    if (this.#link === undefined || this.#link.mirror.get(app) !== undefined) return;
+    const inherited = this.#hasLender ? undefined : this.#inherited.get(app);
+    if (!this.#hasLender && !this.#isConnecting && inherited === undefined) return;
+    this.#link.subscribe(app, WHOLE_ROWS, inherited);
+    this.#statuses.set(app, inherited === undefined ? "awaited" : "kept");
   }
 
   release(app: string): void {
@@ -187,6 +195,14 @@ export class BorrowedRegion {
     });
   }
 
+  /** Undefined unless the worker is left behind. Call it before the apps are released. */
+  handOver(): Handover | undefined {
+    if (!this.#isLeftBehind) return undefined;
+    const { clock, viewConfig } = this.#options;
+    const sinceMs = clock.monotonicMs() - viewConfig.idleMs;
+    return { mark: this.#mark, copies: this.#link ? copiesOf(this.#link, this.#inherited, sinceMs) : this.#inherited };
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#cancelCheck?.();
@@ -200,6 +216,12 @@ export class BorrowedRegion {
 
   get #isLeftBehind(): boolean {
     return this.#options.peers?.isLeftBehind?.() === true;
+  }
+
+  /** An agent can be left behind from its start, so its first lookups wait for the link to find a lender. */
+  get #isConnecting(): boolean {
+    const { clock, viewConfig } = this.#options;
+    return this.#isLeftBehind && clock.monotonicMs() < this.#openedMs + viewConfig.firstLenderMs;
   }
 
   get #replicaStaleMs(): number {
@@ -221,9 +243,11 @@ export class BorrowedRegion {
       this.#cancelCheck = undefined;
       this.#link?.close();
       this.#link = undefined;
+      [this.#mark, this.#inherited] = [new HighWaterMark(), new Map()];
     } else {
       this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#checkReplica());
-      if (this.#link === undefined && staleMs >= viewConfig.borrowAfterMs) this.#link = this.#openLink();
+      const isDue = this.#isLeftBehind || staleMs >= viewConfig.borrowAfterMs;
+      if (this.#link === undefined && isDue) this.#link = this.#openLink();
     }
   }
 
@@ -263,7 +287,7 @@ export class BorrowedRegion {
 
   /** Opens a link just for borrowing, so that starting and stopping does not disturb the other regions' data. */
   #openLink(): RegionLink {
-    const link = createBorrowingLink(this.#options.own.name, this.#options, this.#dials);
+    const link = createBorrowingLink(this.#options.own.name, this.#options, this.#dials, this.#mark);
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
       this.#notify(app);
@@ -283,40 +307,38 @@ export class BorrowedRegion {
   }
 
   #decideStatus(app: string): BorrowStatus | undefined {
-    const { clock, viewConfig } = this.#options;
+    const { clock, viewConfig, own, peers } = this.#options;
     const link = this.#link;
     const nowMs = clock.monotonicMs();
     const entry = link?.mirror.get(app);
     if (link === undefined || entry === undefined) return undefined;
-    if (entry.part === undefined) {
-      // The lender has sent nothing yet. An app that `hold` marked as awaited stays so until the request fails or times
-      // out.
-      const wasAwaited = this.isAwaited(app);
-      const mayStillArrive = link.isAwaited(entry) && nowMs < entry.atMs + viewConfig.firstReplyMs;
-      return wasAwaited && mayStillArrive ? "awaited" : undefined;
-    }
-    // Even a stale replica is better than the data that a restore has reverted.
-    if (entry.part.generation < (this.#options.peers?.generation ?? 0)) return undefined;
+    if (entry.part === undefined)
+      return this.isAwaited(app) && this.#mayStillArrive(link, entry, nowMs) ? "awaited" : undefined;
+    const { generation } = entry.part;
+    const staleMs = this.#borrowedStaleMs(app, nowMs);
+    const aheadMs = leadMs(
+      { generation, currentToMs: nowMs - staleMs },
+      { generation: peers?.generation ?? generation, currentToMs: nowMs - this.#replicaStaleMs },
+    );
     // Both the connection as a whole and this app's copy must be up to date.
     const isLive = link.isCurrent && link.whyStale(entry, nowMs) === undefined;
-    // The replica of a worker that has missed a restore has the reverted data, and receives no changes. Its copy may
-    // come from a stale peer, and so gets no grace in a failover.
-    if (entry.part.generation > (this.#options.peers?.generation ?? Infinity))
-      return isLive && entry.staleSinceMs === undefined ? "live" : "kept";
+    // Across a restore, the later generation wins. Its copy may come from a stale peer, and so gets no grace in a
+    // failover.
+    if (aheadMs === Infinity) return isLive && entry.staleSinceMs === undefined ? "live" : "kept";
+    if (aheadMs === -Infinity) return undefined;
     if (isLive) return "live";
 
-    // The borrowed copy and the replica are now both stale, so choose the better source. Once an app has fallen back to
-    // the replica, only a live copy replaces the replica again. Otherwise the app could flip between the two.
-    const isStillBorrowed = this.#statuses.has(app);
-    return this.#isStaleCopyBetterThanReplica(app, nowMs) && isStillBorrowed ? "kept" : undefined;
+    // Both sources are stale. During a network partition, the replica still receives changes from the hosts on its
+    // side, so the copy is kept only briefly. A frozen replica, as on a full disk, stores no changes at all.
+    const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
+    // Once an app has fallen back to the replica, only a live copy replaces it again, or the app could flip between them.
+    return aheadMs >= 0 && staleMs <= keepMs && this.#statuses.has(app) ? "kept" : undefined;
   }
 
-  #isStaleCopyBetterThanReplica(app: string, nowMs: number): boolean {
-    const { viewConfig, own } = this.#options;
-    // During a network partition, the replica still receives changes from the hosts on its side, so the stale copy is
-    // kept only briefly. A frozen replica, as on a full disk, stores no changes at all, so that limit does not apply.
-    const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
-    return this.#borrowedStaleMs(app, nowMs) <= Math.min(keepMs, this.#replicaStaleMs);
+  #mayStillArrive(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>>, nowMs: number): boolean {
+    // The first agents that the link tries may fail or refuse to lend, which says nothing about the next one.
+    if (this.#isConnecting) return true;
+    return link.isAwaited(entry) && nowMs < entry.atMs + this.#options.viewConfig.firstReplyMs;
   }
 
   /** Returns how stale the borrowed copy is: the link's delay, or the sending agent's staleness if that is greater. */

@@ -7,11 +7,11 @@ import type { EndpointRules } from "@patina/endpoints";
 import type { Clock } from "../clock.ts";
 import { borrowingLinkConfig, type LinkConfig } from "../config.ts";
 import { Link } from "../link/link.ts";
+import type { HighWaterMark } from "../link/standing.ts";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-state.ts";
 import type { AgentStatus, Channel, ChannelEvents, Connect, RegionPart } from "../wire/messages.ts";
 import { columnsOf } from "../wire/parts.ts";
 import type { DialBudget } from "./dial-budget.ts";
-import { LentGeneration } from "./lent-generation.ts";
 import { RestoredLenders } from "./restored-lenders.ts";
 
 /** The other agents of the worker's region. */
@@ -34,19 +34,24 @@ export interface BorrowingLinkOptions {
   readonly rules: EndpointRules;
 }
 
-export function createBorrowingLink(region: string, options: BorrowingLinkOptions, dials: DialBudget): RegionLink {
+export function createBorrowingLink(
+  region: string,
+  options: BorrowingLinkOptions,
+  dials: DialBudget,
+  mark: HighWaterMark,
+): RegionLink {
   const { peers } = options;
   // The link reads the lists before each attempt. The attempt then asks about many agents, and reuses the lists.
   let routers: readonly string[] = [];
   let peerCount = 0;
-  const restored = new RestoredLenders();
-  const lent = new LentGeneration(peers?.generation ?? Infinity);
-  const whyLeaveRouter = (api: string, { unreached = 0 }: AgentStatus): string | undefined => {
-    if (peers?.isLeftBehind?.() !== true) return undefined;
-    const nowMs = options.clock.monotonicMs();
-    if (unreached === 0 && lent.latest > peers.generation) restored.noteRouter(api, lent.latest, nowMs);
+  const restored = new RestoredLenders(mark);
+  const replaced = (generation: number): string =>
+    `generation ${mark.standing?.generation} has replaced generation ${generation}`;
+  const whyLeaveRouter = ({ unreached = 0 }: AgentStatus): string | undefined => {
+    if (peers?.isLeftBehind?.() !== true || unreached === 0) return undefined;
     // A stale peer may lend now, whereas the router waits for a current one.
-    return unreached > 0 && restored.isPeerReachable(nowMs) ? "it reaches no current agent of the region" : undefined;
+    const isPeerReachable = restored.isPeerReachable(options.clock.monotonicMs());
+    return isPeerReachable ? "it reaches no current agent of the region" : undefined;
   };
   const link: RegionLink = new Link({
     clock: options.clock,
@@ -59,19 +64,21 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
     },
     // Among many stale peers, a router finds the first one that recovers much sooner than this link would.
     preferred: () => routers,
-    wouldSetBack: (api) => restored.wouldSetBack(api),
+    mark,
     connect: (api, events) => {
       if (peers !== undefined && !routers.includes(api)) {
         const whyRefuse = (status: AgentStatus): string | undefined => {
           const nowMs = options.clock.monotonicMs();
+          mark.noteResponse(status.generation);
           const refusal = whyCannotLend(status, peers, () => restored.admit(api, status, nowMs));
-          const whyReplaced = lent.judgePeer(status.generation, refusal === undefined, nowMs);
-          if (refusal === undefined && whyReplaced === undefined) restored.forgetAfter(status.generation);
-          return refusal ?? whyReplaced;
+          // An agent that has yet to notice a restore considers itself current, so the link would prefer it to a stale
+          // peer that has the restored data.
+          if (refusal !== undefined || !mark.isAbove({ generation: status.generation })) return refusal;
+          return mark.accept(mark.standingOf(api, status, nowMs), nowMs) ? undefined : replaced(status.generation);
         };
         return connectUnless(whyRefuse, peers.connect, api, events);
       }
-      const channel = connectUnless((status) => whyLeaveRouter(api, status), options.connect, api, events);
+      const channel = connectUnless(whyLeaveRouter, options.connect, api, events);
       channel.send({ only: region });
       return channel;
     },
@@ -81,7 +88,7 @@ export function createBorrowingLink(region: string, options: BorrowingLinkOption
       return routers.every((it) => link.peers.hasFailed(it)) && dials.take(peerCount, options.clock.monotonicMs());
     },
     sizeOf: sizeOfRegionPart,
-    refusalOf: ({ generation }) => lent.judgeList(generation),
+    refusalOf: ({ generation }) => (mark.acceptList(generation) ? undefined : replaced(generation)),
   });
   return link;
 }

@@ -18,6 +18,7 @@ import { type Columns, columnsOf } from "../wire/parts.ts";
 import { BorrowedRegion } from "./borrowed-region.ts";
 import type { RegionPeers } from "./borrowing-link.ts";
 import { createFleetLink, type FleetLinkOptions, hasOnlyLastKnownState } from "./fleet-link.ts";
+import type { Handover } from "./handover.ts";
 import { allMissing, otherRegions, type OtherRegions } from "./other-regions.ts";
 import { type OutageLabels, OwnOutage } from "./own-outage.ts";
 import { ownRegionState, type OwnRegionState } from "./own-state.ts";
@@ -27,6 +28,7 @@ export interface WorkerSourceOptions extends FleetLinkOptions {
   readonly viewConfig: ViewConfig;
   readonly rules: EndpointRules;
   readonly peers?: RegionPeers;
+  readonly handover?: Handover | undefined;
 }
 
 /** The empty but complete result, for a lookup of the local region only, or for a fleet with no other region. */
@@ -48,14 +50,15 @@ export class WorkerSource implements ViewSource {
   regions: ReadonlyMap<string, Location | undefined>;
 
   constructor(options: WorkerSourceOptions) {
-    const { own: replica } = options;
-    this.#options = options;
+    const { handover, ...lasting } = options;
+    const { own: replica } = lasting;
+    this.#options = lasting;
     this.rules = options.rules;
     this.columns = columnsOf(options.rules);
     this.regions = new Map([[replica.name, undefined]]);
-    this.link = createFleetLink(options, this.columns, (places) => this.setRegions(places));
-    this.borrowed = new BorrowedRegion(options);
-    this.#outage = new OwnOutage(replica, this.borrowed, options);
+    this.link = createFleetLink(lasting, this.columns, (places) => this.setRegions(places));
+    this.borrowed = new BorrowedRegion({ ...lasting, handover });
+    this.#outage = new OwnOutage(replica, this.borrowed, lasting);
     this.borrowed.onChanged((app) => this.#notify(app));
     this.link.mirror.onChanged((app) => this.#notify(app));
     this.link.onStatusChange(() => this.#notifyAll());

@@ -34,4 +34,32 @@ export const PLANTED_SMALL_REGIONS = [
     to: "KEEP_MS = 0",
     test: "packages/router/src/views/stale-region.test.ts",
   },
+  {
+    name: "a left-behind worker returns to the reverted lists when its agent reopens",
+    file: "packages/view/src/worker/borrowed-region.ts",
+    from: "this.#hasLender ? undefined : this.#inherited.get(app)",
+    to: "undefined",
+    test: "packages/router/src/views/left-behind.test.ts",
+  },
+  {
+    name: "a settling region withdraws the apps that its peers are about to bring",
+    file: "packages/publisher/src/publishing/index-audit.ts",
+    from: "isLastRound && view.mayLackApps !== true",
+    to: "isLastRound",
+    test: "regional/src/publisher/audit.test.ts",
+  },
+  {
+    name: "a busy replica takes one frame in each turn of the event loop",
+    file: "packages/daemon/src/io/streams.ts",
+    from: "allowSynchronousEvents: true",
+    to: "allowSynchronousEvents: false",
+    test: "packages/daemon/src/io/stream-backlog.test.ts",
+  },
+  {
+    name: "a flood of frames fills the input queue",
+    file: "packages/daemon/src/io/streams.ts",
+    from: "socket.pause();",
+    to: "",
+    test: "packages/daemon/src/io/stream-backlog.test.ts",
+  },
 ];

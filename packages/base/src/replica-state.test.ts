@@ -53,6 +53,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "expire-leases": () => true,
   "act-on-probes": () => true,
   "list-apps": (it) => it.synced || it.full,
+  "finish-list": () => true,
   "report-empty": (it) => it.synced,
   "call-absent": (it) => it.synced && !it.stale,
   "count-as-current": (it) => it.synced && !it.stale,
@@ -107,7 +108,7 @@ test("during a restore, both generations stay ready, but only the old one calls 
     "accept-writes",
     "expire-leases",
   ]);
-  expect([waiting.may("list-apps"), settling.may("list-apps")]).toEqual([true, false]);
+  expect([waiting.may("finish-list"), settling.may("finish-list")]).toEqual([true, false]);
 });
 
 test("the questions of a lookup never go through the members, even during a fault", () => {
@@ -125,7 +126,7 @@ test.each([
   ],
   [
     "isSettling",
-    "list-apps report-empty call-absent withdraw-apps overrule-index coordinate sign back-up act-on-probes",
+    "finish-list report-empty call-absent withdraw-apps overrule-index coordinate sign back-up act-on-probes",
   ],
   ["isLeftBehind", "be-ready stand-for-election"],
 ])("during a restore, %s forbids exactly: %s", (signal, forbidden) => {

@@ -66,7 +66,9 @@ export const FORBIDDEN_WHILE = {
   /** Serve queries, streams and links as an agent that has caught up. Known endpoints are served in every state. */
   serve: ["behind"],
   /** List all apps. If the replica cannot catch up, its old list is better than none. */
-  "list-apps": ["catching-up", "settling"],
+  "list-apps": ["catching-up"],
+  /** Tell a subscriber to all apps that it has them all, from which it concludes that any other app is absent. */
+  "finish-list": ["settling"],
   /** Tell a view that the replica lacks an app. The view also learns of any staleness, and draws the conclusion. */
   "report-empty": ["behind", "settling"],
   /** Tell a client that the region lacks an app, in a response that has no age. */

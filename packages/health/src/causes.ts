@@ -22,9 +22,10 @@ const STORE_EFFECTS: Effects = [
 ];
 /** An agent that cannot switch to restored data does not restart soon, and cannot gossip with the agents that have. */
 const MISSED_RESTORE = ["blocked-restore", "left-behind"] as const;
+const GOSSIP_SYMPTOMS = ["divided-cluster", "stalled-replication", "silent-seeds"] as const;
 const EFFECTS: Effects = [
   ...STORE_EFFECTS,
-  ...MISSED_RESTORE.map((cause) => [cause, ["pending-restore", "divided-cluster", "stalled-replication"]] as const),
+  ...MISSED_RESTORE.map((cause) => [cause, ["pending-restore", ...GOSSIP_SYMPTOMS]] as const),
   ["conflicting-schema", ["schema-file"]],
 ];
 /** Unlike `EFFECTS`, these are explained only at the agent that has missed the restore. */

@@ -65,8 +65,10 @@ test.each(["blocked-restore", "left-behind"] as const)(
     const pendingRestore = { generation: 2, by: "an operator", reason: "bad data", at: null };
     const unheard = [{ name: "b", removal: "patina workers remove b" }];
     const facts = { pendingRestore, unheard, cut: { by: "a", names: ["b"] } };
-    const [cause, ...others] = judgeFleet({ clusters: [asked("iad", [WELL, behind], facts)] });
-    expect([cause?.text, cause?.effects.length, others]).toEqual(["iad b: the true cause", 4, []]);
+    const [cause, ...others] = judgeFleet({
+      clusters: [asked("iad", [saying("a", "silent-seeds", "b is silent"), behind], facts)],
+    });
+    expect([cause?.text, cause?.effects.length, others]).toEqual(["iad b: the true cause", 5, []]);
   },
 );
 

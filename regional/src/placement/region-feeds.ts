@@ -51,6 +51,7 @@ export function openRouterFeed(
         ...(routers.isWholeFleet && { whole_fleet: true }),
       }),
       apps: () => (appStates.trackReplica().may("list-apps") ? appNames(daemon, appReader) : undefined),
+      isListPartial: () => !daemon.replica.may("finish-list"),
       wait: async (token, withinMs) => writeWaiter.waitForWrite(parseToken(token), withinMs),
     },
   });

@@ -116,6 +116,7 @@ export class SmallFleet {
           [...this.#machines.keys()].flatMap((key) =>
             key.startsWith(`${region}/`) ? key.slice(region.length + 1) : [],
           ),
+        isListPartial: () => agent.isSettling === true,
         wait: async () => Promise.reject(new Error("the write has not arrived")),
       };
       const feed = new Feed({ clock, appsMax: Infinity, source });

@@ -52,6 +52,30 @@ test("a caller can wait until a change has arrived, and gives up on a region tha
   expect(counts).toEqual([2, 1]);
 });
 
+test.each(["stays", "fails"])(
+  "a settling region's apps are listed at once, and none is absent until it has settled: its agent %s",
+  async (fate) => {
+    const agents = fleet.addRegion("syd", 2);
+    for (const agent of agents) agent.isSettling = true;
+    for (const app of ["kept", "deleted"]) fleet.place("syd", app, app);
+    const fresh = new Catalog({ clock: fleet.clock, rules, keepMs: KEEP_MS, machinesMax: 10 });
+    fresh.setRegion("syd", fleet.addRouter().links.getOrOpen("syd"));
+    await fleet.clock.run(100);
+    fleet.place("syd", "deleted");
+    await fleet.clock.run(9000);
+    expect([fresh.regions("loading"), fresh.apps()]).toEqual([["syd"], ["deleted", "kept"]]);
+
+    if (fate === "fails") fleet.set("down", "syd-1");
+    await fleet.clock.run(500);
+    for (const agent of agents) {
+      agent.isSettling = false;
+      agent.feed.changedAll();
+    }
+    await fleet.clock.run(50);
+    expect([fresh.regions("known"), fresh.apps()]).toEqual([["syd"], ["kept"]]);
+  },
+);
+
 test("an app that ends while the link changes its agent is removed", async () => {
   expect([catalog.regions("known"), catalog.apps()]).toEqual([
     ["iad", "fra"],

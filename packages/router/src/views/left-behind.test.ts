@@ -111,6 +111,7 @@ describe.each([0, 3])("with %i routers", (routers) => {
     setPeers({ staleSinceMs: 0, ...state });
     expect(await listedAfter(60_000)).toBe("bad");
     setPeers({ restore: {}, isBehind: false, isCutOff: false, generation: 2 });
+    fleet.place("iad", "web", "restored");
     // The link tries one other agent every two seconds, and refuses a peer's first stale response.
     expect(await listedAfter(state.restore === undefined ? 3 * REDIALED_MS : REDIALED_MS)).toBe("restored");
   });

@@ -62,7 +62,8 @@ export class CatalogRegion {
     if (lent !== undefined) return lent.staleMs === 0 && reader.machines(app) === undefined;
     // A region that is unreachable or stale may have gained the app, and could not have told the index either.
     if (!reader.isCurrent || reader.link.mirror.get(app)?.failure !== undefined) return false;
-    return listing.status === "known" || !isIndexed(reader.name, app);
+    const isWhole = listing.status === "known" && reader.link.peers.primary?.isLoading !== true;
+    return isWhole || !isIndexed(reader.name, app);
   }
 
   /** Updates the catalog if the region has become unreachable, or has come back. */

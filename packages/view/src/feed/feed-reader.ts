@@ -47,6 +47,8 @@ export class FeedReader {
   #lastSentExcluded: readonly string[] | undefined;
   /** Numbers the requests for all apps, so that names that arrive for a cancelled request can be ignored. */
   #allAppsRequests = 0;
+  /** Whether the last such request was served from a partial list. */
+  #hasPartialList = false;
 
   constructor(context: ReaderContext) {
     this.#context = context;
@@ -122,11 +124,13 @@ export class FeedReader {
     if (!wantsAllApps) return;
     // There is no list of apps on a router, or on an agent that is still catching up with its region. In that case,
     // the subscription is recorded, but this call sends no list.
-    const allApps = this.#context.options.source.apps?.();
+    const { source } = this.#context.options;
+    const allApps = source.apps?.();
+    this.#hasPartialList = allApps !== undefined && source.isListPartial?.() === true;
     allApps?.then(
       (apps) => {
         // A subscriber that has just failed over from another agent lacks only the recent changes, so those go first.
-        if (isStillWanted()) this.#outbox.startFullLoad([...this.#context.recentApps(), ...apps]);
+        if (isStillWanted()) this.#outbox.startFullLoad([...this.#context.recentApps(), ...apps], this.#hasPartialList);
       },
       () => {
         if (isStillWanted()) this.#disconnect();
@@ -153,10 +157,13 @@ export class FeedReader {
 
   /**
    * Handles a change that may affect any app, as when this agent has caught up with its region. A subscriber to all
-   * apps may now hold deleted apps, and only a full reload reveals which. Disconnecting forces that reload.
+   * apps may now hold deleted apps, and only a full reload reveals which. Disconnecting forces that reload. A subscriber
+   * with a partial list is still in its first load, and would take a disconnection for the failure of that load.
    */
   changedAll(): void {
-    if (this.#outbox.subscriptions.wantsAllApps) this.#disconnect();
+    if (!this.#outbox.subscriptions.wantsAllApps) return;
+    if (this.#hasPartialList) this.#setWantsAllApps(true);
+    else this.#disconnect();
   }
 
   close(): void {

@@ -22,6 +22,8 @@ export class Feed {
   readonly #turns: Turns;
   /** The time of each app's last change, with the oldest first. */
   readonly #changedMs = new Map<string, number>();
+  /** Such an app may have been deleted, which the agent can confirm only once its list is whole. */
+  readonly #changedWhilePartial = new Set<string>();
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -46,6 +48,7 @@ export class Feed {
   /** Call it whenever an app changes at this agent. */
   changed(app: string): void {
     this.#noteRecent(app);
+    if (this.#options.source.isListPartial?.() === true) this.#changedWhilePartial.add(app);
     this.#topics.changed(app);
   }
 
@@ -53,6 +56,9 @@ export class Feed {
   changedAll(): void {
     for (const reader of this.#subscribers) reader.changedAll();
     this.#topics.changedAll();
+    const unconfirmed = [...this.#changedWhilePartial];
+    this.#changedWhilePartial.clear();
+    for (const app of unconfirmed) this.changed(app);
   }
 
   close(): void {

@@ -53,6 +53,7 @@ export class Outbox implements TopicReader, TurnTaker {
   /** The apps that are left in the first phase of a full load. Undefined while no load is running. */
   #loadRemaining: Set<string> | undefined;
   readonly #loadDeferred = new Set<string>();
+  #isLoadPartial = false;
 
   constructor(context: OutboxContext) {
     this.#context = context;
@@ -84,7 +85,8 @@ export class Outbox implements TopicReader, TurnTaker {
     this.subscriptions.setWantsAllApps(wantsAllApps);
   }
 
-  startFullLoad(apps: Iterable<string>): void {
+  startFullLoad(apps: Iterable<string>, isPartial: boolean): void {
+    this.#isLoadPartial = isPartial;
     this.#loadRemaining = new Set(apps);
     this.wake();
   }
@@ -267,7 +269,7 @@ export class Outbox implements TopicReader, TurnTaker {
    *
    * 1. Send each app, but defer a large app if too many transfers are running.
    * 2. Send the deferred apps as the transfers finish.
-   * 3. Once every app has been delivered, send `{"whole":true}`.
+   * 3. Once every app has been delivered, send `{"whole":true}`, unless the list was partial.
    */
   #advanceLoad(): boolean {
     if (this.#loadRemaining === undefined || !this.#canAdvanceLoad) return false;
@@ -276,7 +278,7 @@ export class Outbox implements TopicReader, TurnTaker {
     if (app === undefined) {
       // Both queues are empty, so this is phase 3.
       this.#loadRemaining = undefined;
-      this.pacedOutput.send('{"whole":true}');
+      if (!this.#isLoadPartial) this.pacedOutput.send('{"whole":true}');
       return false;
     }
     queue.delete(app);

@@ -43,6 +43,11 @@ export interface FeedSource {
    * point the agent calls `changedAll`.
    */
   apps?(): Promise<Iterable<string>> | undefined;
+  /**
+   * True while `apps` may lack running apps. They are sent without the message that the list is whole, which follows
+   * once the agent calls `changedAll`.
+   */
+  isListPartial?(): boolean;
   /** In a region, waits for a write to arrive. Resolves to whether the write belongs to this region. */
   wait?(token: string, withinMs: number): Promise<boolean>;
 }

@@ -258,7 +258,11 @@ export class Mirror<Part> {
     this.#toRequest = [];
     this.#inFlight.clear();
     this.#sendToPrimary = undefined;
-    for (const entry of this.#entries.values()) this.#markStale(entry);
+    for (const entry of this.#entries.values()) {
+      this.#markStale(entry);
+      // `finishFullLoad` would take the failure for a reply of the next primary, and keep a deleted app for ever.
+      if (!entry.isFollowed) entry.failure = undefined;
+    }
   }
 
   /** Starts requesting all subscribed apps from a new primary. */

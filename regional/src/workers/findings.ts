@@ -83,7 +83,7 @@ function watchRenamed(daemon: HostAgent, workers: WorkerLiveness, availability: 
 function watchUnconfirmed(daemon: HostAgent, availability: MachineAvailability): void {
   const withMachines = new WorkersWithMachines(daemon, availability);
   const text = (): string | undefined => {
-    // Restored peers never catch up with this replica, and the lists come from them anyway.
+    // Restored peers never catch up with this replica, and its lists are borrowed from them anyway.
     if (daemon.replica.is("left-behind")) return undefined;
     // A suspicion ends within seconds, either by itself or in a death, which has its own finding.
     const unconfirmed = [...availability.unconfirmed].filter(([, cause]) => cause !== "suspected");

@@ -46,7 +46,7 @@ export function watchFindings(
     // address, and `silentSeeds` to report seeds that never respond.
     self: gossip.advertise ?? gossip.address,
     members: () => driver.members(),
-    silentSeeds: () => driver.membership.silentSeeds,
+    silentSeeds: () => unexplainedSeeds(driver),
     // The other checks, by the name of their finding.
     others: {
       "separate-store": () => checkpoints?.separateStore.fault, // Our peers use another object store.
@@ -75,6 +75,16 @@ export function watchFindings(
   findings.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
   findings.watch("blocked-datagrams", () => datagramFault(connectivityOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
   return findings;
+}
+
+/** Two generations cannot gossip. The findings about the restore already name the agent that is at fault. */
+function unexplainedSeeds({
+  membership,
+  replica,
+  restore,
+}: Pick<AgentDriver, "membership" | "replica" | "restore">): string[] {
+  if (replica.is("left-behind")) return [];
+  return membership.silentSeeds.filter((seed) => !restore.otherGeneration().some(({ address }) => address === seed));
 }
 
 function overloadFault(slowdown: number): string | undefined {

@@ -10,10 +10,13 @@ import type { Connectivity } from "./lag.ts";
 export function connectivityOf(
   driver: Pick<AgentDriver, "agent" | "restore" | "replica" | "wasLastDialAccepted" | "membership" | "database">,
 ): Connectivity {
-  const { agent, membership, database } = driver;
+  const { agent, membership, database, restore } = driver;
+  // Two generations cannot gossip, which is no fault of the network.
+  const isOfThisGeneration = (node: NodeId): boolean =>
+    !restore.otherGeneration().some(({ nodeId }) => nodeId === node);
   return {
     isStale: driver.replica.is("stale"),
-    freshness: driver.restore.freshness,
+    freshness: { late: restore.freshness.late, stalled: restore.freshness.stalled.filter(isOfThisGeneration) },
     members: agent.members(),
     reachable: agent.reachable(), // Members with an open TCP connection.
     unheard: membership.unheard, // Members whose UDP datagrams are not arriving.

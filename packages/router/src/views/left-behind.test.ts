@@ -188,6 +188,8 @@ describe.each([0, 3])("with %i routers", (routers) => {
     Object.assign(second, { state: "down", generation: 1, ownRows: { web: REVERTED.machines } });
     expect(await listedAfter(BORROWED_MS + 2 * REDIALED_MS)).toBe("restored");
     second.state = "running";
+    // A router that has lost the restored agent for long enough gives its generation up.
+    for (const i of fleet.routers.keys()) fleet.refused.add(`router-${i + 1}>iad-1`);
     const lists = new Set<string | undefined>();
     for (let ms = 0; ms < 60_000; ms += 50) lists.add(await listedAfter(50));
     expect([...lists]).toEqual(["restored"]);

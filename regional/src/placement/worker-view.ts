@@ -207,8 +207,7 @@ function watchUnreachableRouters(daemon: Daemon, routers: Routers, source: Worke
 /** A worker is isolated if it has lost most of its peers, although it can borrow current data from one of them. */
 function watchIsolation(daemon: Daemon, source: WorkerSource, liveness: WorkerLiveness): void {
   const { name } = daemon.database.cluster;
-  const isIsolated = (): boolean =>
-    daemon.replica.is("minority") && !daemon.replica.is("left-behind") && source.borrowed.canBorrow;
+  const isIsolated = (): boolean => daemon.replica.is("minority") && source.borrowed.canBorrow;
   daemon.watchFinding("isolated-worker", () => {
     if (!isIsolated()) return undefined;
     if (source.borrowed.isLenderPeer)

@@ -14,7 +14,11 @@ async function connect(stepMs: number) {
   const backlog = new InputQueue(() => seen.nowMs);
   const onFrame = (_stream: string, bytes: Uint8Array): void => {
     seen.waitingMax = Math.max(seen.waitingMax, ++seen.received - seen.handled);
-    backlog.enqueue(() => void ((seen.nowMs += stepMs), seen.handled++), bytes.length);
+    const handle = (): void => {
+      seen.nowMs += stepMs;
+      seen.handled++;
+    };
+    backlog.enqueue(handle, bytes.length);
   };
   const [sender, receiver] = [await End.open(), await End.open(undefined, undefined, { onFrame, backlog })];
   sender.dial(receiver, "any");

@@ -12,8 +12,8 @@ export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, 
 export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.ts";
 export { FRESH, type Freshness } from "./freshness/verdict.ts";
 export { SWITCH_LIMITS } from "./switch/limits.ts";
-export { isPresumedAlive, NO_RESTORE, outlookOf, progressForPeers } from "./switch/outlook.ts";
-export type { OwnProgress, Peer, PollAnswer } from "./switch/peers.ts";
+export { hasPolledPeers, isPresumedAlive, NO_RESTORE, outlookOf, progressForPeers } from "./switch/outlook.ts";
+export type { OwnProgress, Peer, PollAnswer, PollResponse } from "./switch/peers.ts";
 export type { Outlook, Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./switch/protocol.ts";
 export { NEXT_STAGES, pendingOf, type Restore } from "./switch/stages.ts";
 export { initialSwitchState, type StartFacts } from "./switch/initial-state.ts";

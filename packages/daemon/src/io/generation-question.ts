@@ -7,7 +7,7 @@
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
 import type { ClusterId } from "@patina/base";
-import { type PollAnswer, SWITCH_LIMITS } from "@patina/replication";
+import { type PollAnswer, type PollResponse, SWITCH_LIMITS } from "@patina/replication";
 import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
 
@@ -16,6 +16,9 @@ export const GENERATION_PATH = "/generation";
 export const GENERATION_HEADER = "patina-generation";
 /** In a request, the generation that a restore has opened. In a response, the stage that the member has reached. */
 export const RESTORE_HEADER = "patina-restore";
+
+/** In a response, says that the member switches inside its process. Agents of 0.7.0 restart instead. */
+export const REOPENS_HEADER = "patina-reopens";
 
 const ANSWER_WITHIN_MS = 5000;
 /** The most seeds that are asked. */
@@ -70,15 +73,14 @@ export async function pollPeer(
   }
 }
 
-type MemberResponse = Exclude<PollAnswer, string>;
-
 /** Returns undefined if the response is not from a member of the cluster, and throws if there is none. */
-async function ask(question: Question): Promise<MemberResponse | undefined> {
+async function ask(question: Question): Promise<PollResponse | undefined> {
   const headers = await fetchHeaders(question);
   // For example `iad 3`.
   const [, name, generation] = /^(\S+) ([1-9]\d{0,9})$/.exec(headers[GENERATION_HEADER]?.toString() ?? "") ?? [];
   if (name !== question.cluster) return undefined;
-  return { generation: Number(generation), progress: headers[RESTORE_HEADER]?.toString() };
+  const progress = headers[RESTORE_HEADER]?.toString();
+  return { generation: Number(generation), progress, restarts: headers[REOPENS_HEADER] === undefined };
 }
 
 /** Throws if the member does not respond. */

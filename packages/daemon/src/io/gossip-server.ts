@@ -7,7 +7,13 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer, type Server as SecureServer } from "node:https";
 import type { ClusterId } from "@patina/base";
 import type { MemberTls } from "@patina/security";
-import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf, RESTORE_HEADER } from "./generation-question.ts";
+import {
+  GENERATION_HEADER,
+  GENERATION_PATH,
+  generationHeaderOf,
+  REOPENS_HEADER,
+  RESTORE_HEADER,
+} from "./generation-question.ts";
 import { TIME_HEADER } from "./time-question.ts";
 
 /**
@@ -36,7 +42,7 @@ export function createGossipServer(
       response.writeHead(204, { connection: "close", [TIME_HEADER]: tellTime() }).end();
     else if (url === GENERATION_PATH && cluster !== undefined) {
       const stage = answerPoll?.(Number(headers[RESTORE_HEADER] ?? 0));
-      if (stage !== undefined) response.setHeader(RESTORE_HEADER, stage);
+      if (stage !== undefined) response.setHeader(RESTORE_HEADER, stage).setHeader(REOPENS_HEADER, "1");
       response.writeHead(204, { connection: "close", [GENERATION_HEADER]: generationHeaderOf(cluster) }).end();
     } else response.writeHead(426, { connection: "close" }).end();
   };

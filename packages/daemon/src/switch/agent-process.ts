@@ -80,6 +80,7 @@ export class AgentProcess {
     });
     it.#driver = driver;
     driver.handle(it.#readEarly === undefined ? { kind: "tick" } : { kind: "read", restore: it.#readEarly });
+    if (withdrawn !== undefined) await driver.untilPeersPolled();
     it.#frontend.resume();
     return it;
   }

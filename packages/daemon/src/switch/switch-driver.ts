@@ -6,6 +6,7 @@ import { AppError, asAppError, must, unreachable } from "@patina/base";
 import type { CurrentGeneration } from "@patina/checkpoint";
 import type { Member } from "@patina/membership";
 import {
+  hasPolledPeers,
   isPresumedAlive,
   type Outlook,
   outlookOf,
@@ -55,7 +56,7 @@ export class SwitchDriver {
   readonly #switch: Switch<StoredRestore, PlannedRestore>;
   readonly #options: SwitchDriverOptions;
   readonly #builder = new StageBuilder();
-  readonly #builds = new EventEmitter().setMaxListeners(0);
+  readonly #ended = new EventEmitter().setMaxListeners(0);
   #parts: DaemonParts;
   #remembered: readonly RememberedMember[] = [];
   /** False from the moment at which an agent begins to close until the next one has started. */
@@ -97,6 +98,11 @@ export class SwitchDriver {
     return outlookOf(next.state, monotonicMs());
   }
 
+  /** Each poll has a time limit. */
+  async untilPeersPolled(): Promise<void> {
+    while (!hasPolledPeers(this.state)) await once(this.#ended, "poll");
+  }
+
   answerPoll(generation: number): OwnProgress {
     if (generation > this.state.generation) this.handle({ kind: "asked", generation });
     return progressForPeers(this.state);
@@ -105,7 +111,7 @@ export class SwitchDriver {
   async stage(plan: PlannedRestore): Promise<StageAnswer> {
     this.handle({ kind: "plan", plan });
     if (this.#stateOf(plan).state === "building")
-      await once(this.#builds, "ended", { signal: AbortSignal.timeout(ANSWER_WITHIN_MS) }).catch(() => undefined);
+      await once(this.#ended, "build", { signal: AbortSignal.timeout(ANSWER_WITHIN_MS) }).catch(() => undefined);
     return this.#stateOf(plan);
   }
 
@@ -194,7 +200,7 @@ export class SwitchDriver {
     if (id !== this.state.build?.id) return;
     this.#built = built;
     this.handle({ kind: "built", id, cause: built instanceof AppError ? causeOf(built) : undefined });
-    this.#builds.emit("ended");
+    this.#ended.emit("build");
   }
 
   async #discard(): Promise<void> {
@@ -241,5 +247,6 @@ export class SwitchDriver {
     );
     const answer = await pollPeer(address, { name: config.cluster.name, generation }, security?.credentials);
     this.handle({ kind: "polled", node, answer });
+    this.#ended.emit("poll");
   }
 }

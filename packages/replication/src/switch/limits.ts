@@ -12,7 +12,7 @@ export const SWITCH_LIMITS = {
   pollMs: 2000,
   /** How long a peer's word of a restore keeps an agent looking for it. A peer repeats it at least this often. */
   rumourMs: 10_000,
-  /** How long a peer that was taking part counts as alive, and as a witness, once it no longer responds. */
+  /** How long a peer counts as a witness once it no longer responds, or as alive while it restarts for a restore. */
   absenceMs: 30_000,
 } as const;
 

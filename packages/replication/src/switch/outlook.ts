@@ -25,6 +25,11 @@ export function isLeftBehind({ stage }: State): boolean {
   return (stage.name === "asking" ? stage.confirmedMs : pendingOf(stage)?.leftBehindMs) !== undefined;
 }
 
+/** A process that begins as blocked must not serve before this, because its peers may have switched long ago. */
+export function hasPolledPeers({ pollAtMs, sightings }: State): boolean {
+  return Object.keys(pollAtMs).every((node) => node in sightings);
+}
+
 export function outlookOf(state: State, nowMs: number): Outlook {
   const { stage, isUnsettled } = state;
   const pending = pendingOf(stage);

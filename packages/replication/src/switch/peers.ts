@@ -12,7 +12,14 @@ const POLLED_MAX = 16;
 export type OwnProgress = "starting" | "downloading" | "blocked" | "unconfirmed" | "settled";
 
 /** `exited` means that the peer's port is closed, and `silent` that it has not responded. */
-export type PollAnswer = { readonly generation: number; readonly progress: string | undefined } | "exited" | "silent";
+export type PollAnswer = PollResponse | "exited" | "silent";
+
+export interface PollResponse {
+  readonly generation: number;
+  readonly progress: string | undefined;
+  /** Set by an agent of 0.7.0, which exits and starts again in order to switch. */
+  readonly restarts?: boolean;
+}
 
 /** A peer as gossip sees it. */
 export interface Peer {
@@ -35,8 +42,10 @@ export interface Sighting {
   readonly highestGeneration: number;
   /** Since when it has not responded. */
   readonly missingSinceMs: number | undefined;
-  /** Whether it was staging when it last responded. */
-  readonly wasStaging: boolean;
+  /** Whether it has responded to any poll, if only to say that it is starting. */
+  readonly hasResponded: boolean;
+  /** Whether it was about to restart for the restore when it last responded. */
+  readonly isRestarting: boolean;
 }
 
 /** By node id. A peer has no entry until its first poll has ended. */
@@ -50,20 +59,22 @@ const PROGRESS = new Map<string | undefined, Sighting["progress"]>([
 ]);
 
 export function sighted(before: Sighting | undefined, answer: PollAnswer, nowMs: number): Sighting {
-  const { highestGeneration = 0, missingSinceMs = nowMs, wasStaging = false } = before ?? {};
+  const { highestGeneration = 0, missingSinceMs = nowMs, isRestarting = false } = before ?? {};
+  const hasResponded = before?.hasResponded === true || typeof answer !== "string";
   // The generation of a starting agent does not count, because its start may still fail.
   if (typeof answer === "string" || answer.progress === "starting") {
     const progress = answer === "silent" ? "silent" : "exited";
-    return { progress, generation: undefined, highestGeneration, missingSinceMs, wasStaging };
+    return { progress, generation: undefined, highestGeneration, missingSinceMs, hasResponded, isRestarting };
   }
-  const { generation } = answer;
+  const { generation, restarts = false } = answer;
   const progress = PROGRESS.get(answer.progress) ?? "serving";
   return {
     progress,
     generation,
     highestGeneration: Math.max(highestGeneration, generation),
     missingSinceMs: undefined,
-    wasStaging: progress === "staging",
+    hasResponded,
+    isRestarting: restarts && progress === "staging",
   };
 }
 
@@ -74,6 +85,12 @@ export function isAfter(peer: Sighting | undefined, generation: number): boolean
 /** Whether the peer has said that it cannot follow. */
 export function isStuck(peer: Sighting | undefined): boolean {
   return peer?.progress === "blocked" || peer?.progress === "unconfirmed";
+}
+
+/** Whether the peer has missed the whole switch, as a host does that died just before the commit. */
+export function isAbsent(peer: Sighting | undefined, nowMs: number): boolean {
+  if (peer === undefined || peer.hasResponded) return false;
+  return peer.progress === "silent" || nowMs - (peer.missingSinceMs ?? nowMs) >= SWITCH_LIMITS.pollMs;
 }
 
 /**
@@ -94,7 +111,7 @@ export function peersToPoll(
 
 /** Whether a peer is only on the other side of the switch, or is restarting for it, whatever gossip says. */
 export function isTakingPart(peer: Sighting, generation: number, nowMs: number): boolean {
-  if (peer.progress === "exited") return peer.wasStaging && !isOverdue(peer, nowMs);
+  if (peer.progress === "exited") return peer.isRestarting && !isOverdue(peer, nowMs);
   if (peer.generation === undefined || peer.generation === generation) return peer.progress === "staging";
   return peer.generation > generation || !isStuck(peer);
 }

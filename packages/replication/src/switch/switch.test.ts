@@ -141,6 +141,7 @@ test.each<[string, (agent: AgentA) => void]>([
   ["have reconnected", (agent) => (agent.facts = { ...agent.facts, peers: peers("alive", true) })],
   ["are dead", (agent) => (agent.facts = { ...agent.facts, peers: peers("dead", false) })],
   ["are blocked", (agent) => agent.polled({ generation: 1, progress: "blocked" })],
+  ["have never responded", (agent) => agent.polled("silent")],
   ["have had their time", (agent) => agent.after(SWITCH_LIMITS.settleMs)],
 ])("an agent accepts writes at once, and settles when its peers %s", (_, end) => {
   const agent = switched();
@@ -151,9 +152,18 @@ test.each<[string, (agent: AgentA) => void]>([
   expect([agent.stage, agent.outlook.isSettling]).toEqual(["current", false]);
 });
 
+test("an agent waits for a peer that is slow to reopen", () => {
+  const agent = switched();
+  agent.polled({ generation: 1, progress: "starting" });
+  agent.polled("exited");
+  agent.after(2 * SWITCH_LIMITS.pollMs);
+  expect(agent.outlook.isSettling).toBe(true);
+});
+
 test("a peer that restarts in its turn counts as alive, but one that has died does not", () => {
   const agent = switched();
-  agent.polled({ generation: 1, progress: "waiting" }, ["b"]);
+  agent.polled({ generation: 1, progress: "waiting", restarts: true }, ["b"]);
+  agent.polled({ generation: 1, progress: "downloading" }, ["c"]);
   agent.polled("exited");
   expect([agent.presumes("b", "dead"), agent.presumes("c", "dead")]).toEqual([true, false]);
   agent.after(SWITCH_LIMITS.absenceMs);

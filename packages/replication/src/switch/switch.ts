@@ -10,7 +10,7 @@ import { assert, isUpFor, unreachable } from "@patina/base";
 import { judgeHearsay } from "./hearsay.ts";
 import { retryPauseMs, SWITCH_LIMITS } from "./limits.ts";
 import { hasResumed, isLeftBehind } from "./outlook.ts";
-import { havePeersLostRestore, isAfter, isStuck, isTakingPart, peersToPoll, sighted } from "./peers.ts";
+import { havePeersLostRestore, isAbsent, isAfter, isStuck, isTakingPart, peersToPoll, sighted } from "./peers.ts";
 import type { Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./protocol.ts";
 import { blocked, NEXT_STAGES, pendingOf, type Restore, type Stage } from "./stages.ts";
 
@@ -244,7 +244,7 @@ export class Switch<R extends Restore, P extends Plan> {
     const running = new Set(stage.running);
     const isPeerAwaited = peers.some(({ node, state: byGossip, isCaughtUp }) => {
       const sighting = state.sightings[node];
-      if (!running.has(node) || isCaughtUp || isStuck(sighting)) return false;
+      if (!running.has(node) || isCaughtUp || isStuck(sighting) || isAbsent(sighting, nowMs)) return false;
       return isUpFor("presence", byGossip) || (sighting && isTakingPart(sighting, state.generation, nowMs));
     });
     const isAwaiting = isPeerAwaited || writers === "leases";

@@ -4,6 +4,7 @@
  */
 import { must } from "@patina/base";
 import {
+  hasPolledPeers,
   initialSwitchState,
   type Outlook,
   outlookOf,
@@ -35,6 +36,8 @@ export interface Agent {
   /** Undefined while no process runs. */
   state: SwitchState<Restore> | undefined;
   isDead?: true;
+  /** Its process has begun as blocked, and gets no clients before it has polled its peers. */
+  isStarting?: boolean;
   trouble: Trouble | undefined;
   live: Database;
   readonly quarantined: Database[];
@@ -54,8 +57,8 @@ export interface Surroundings {
   readonly agents: readonly Agent[];
 }
 
-export function isServing({ state }: Agent): boolean {
-  return state !== undefined && state.stage.name !== "switching";
+export function isServing({ state, isStarting }: Agent): boolean {
+  return state !== undefined && isStarting !== true && state.stage.name !== "switching";
 }
 
 export function outlookAt({ state }: Agent, { nowMs }: Surroundings): Outlook | undefined {
@@ -114,6 +117,7 @@ export function start(agent: Agent, { records, nowMs, agents }: Surroundings): v
   const { generation, isMarked = false } = agent.live;
   const facts = { self: agent.node, generation, isMarked, withdrawn };
   agent.stage = undefined;
+  agent.isStarting = withdrawn !== undefined;
   agent.state = initialSwitchState({ ...facts, hasPeers: agents.length > 1, hasReadStore: hasStore(agent) }, nowMs);
 }
 
@@ -133,6 +137,7 @@ export function advance(agent: Agent, world: Surroundings): void {
     tell(agent, world, ended);
   }
   tell(agent, world, { kind: "tick" });
+  if (agent.isStarting === true && hasPolledPeers(agent.state)) agent.isStarting = false;
   if (isServing(agent) && agent.trouble !== "no-room") for (const old of agent.quarantined) old.isSaved = true;
 }
 

@@ -42,7 +42,8 @@ test("while no agent is ready, a restarting one gets the full time", () => {
 });
 
 test("an agent that should keep its port open gets ten seconds, or thirty if no agent is ready", () => {
-  expect(secondsWaited([{ 0: "silent" }, { 0: "ready" }], LARGE)).toBe(10);
+  expect(secondsWaited([{ 0: "silent" }, { 0: "ready" }])).toBe(10);
+  expect(secondsWaited([{ 0: "silent" }, { 0: "ready" }], LARGE)).toBe(110);
   expect(secondsWaited([{ 0: "silent" }])).toBe(30);
 });
 

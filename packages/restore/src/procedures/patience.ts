@@ -101,11 +101,12 @@ export class Patience {
   /** Until one agent is ready, nothing shows how long a restart takes, or that the store works for anybody. */
   #limitsMs(isAnyReady: boolean): Record<Condition, number> {
     const { bytes, storedBytes } = this.#size;
-    const restartMs = STARTED_WITHIN_MS + storedBytes / BYTES_PER_MS_MIN + bytes / UNPACKED_BYTES_PER_MS_MIN;
+    const unpackingMs = bytes / UNPACKED_BYTES_PER_MS_MIN;
+    const restartMs = STARTED_WITHIN_MS + storedBytes / BYTES_PER_MS_MIN + unpackingMs;
     return {
       ready: 0,
       progressing: Infinity,
-      silent: isAnyReady ? RECOVERED_WITHIN_MS : restartMs,
+      silent: isAnyReady ? RECOVERED_WITHIN_MS + unpackingMs : restartMs,
       restarting: isAnyReady ? Math.max(restartMs, SLOWNESS_MAX * this.#slowestRestartMs) : Infinity,
       stuck: RECOVERED_WITHIN_MS,
       failing: isAnyReady ? STARTED_WITHIN_MS : OUTAGE_MS_MAX,

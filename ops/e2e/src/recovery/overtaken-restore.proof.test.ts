@@ -95,6 +95,13 @@ describe("a command that is overtaken", () => {
     expect([status, stderr]).toEqual([EXIT.conflict, expect.stringContaining("was overtaken")]);
   }
 
+  test("before its commit names the other restore, instead of blaming the agents", async () => {
+    const rollback = ["region", "rollback", "--region", "iad", "--to", "latest"];
+    const overtake = async () => outputOf(fleet.patina(...rollback, "--reason", "quicker"));
+    const { status, stderr } = await runSuspended(fleet, rollback, ["Plan:", overtake]);
+    expect([status, stderr]).toEqual([EXIT.conflict, expect.stringMatching(/checkpoint-conflict.*\(quicker\)/)]);
+  });
+
   test("while it waits for the routers fails", async () => {
     const router = fleet.host("global-1");
     const restore = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];

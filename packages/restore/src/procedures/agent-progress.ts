@@ -91,9 +91,7 @@ export class AgentPoller {
       const progress = isUnderWay ? progressing(STAGES[stage]) : await this.#tellAndWait();
       const finding = findings.find(({ name }) => STUCK_FINDINGS.includes(name));
       if (finding === undefined || progress.laterGeneration !== undefined) return progress;
-      // An agent that is slower than its peers is left behind for a while, but needs no help.
-      const isOnlyLate = isUnderWay && findings.every(({ name }) => name !== "blocked-restore");
-      return isOnlyLate ? progress : { condition: "stuck", text: `reports ${finding.name}: ${finding.text}` };
+      return { condition: "stuck", text: `reports ${finding.name}: ${finding.text}` };
     }
     // A settling agent accepts writes, unless it runs 0.7.0.
     if (stage !== undefined && (stage !== "settling" || this.#mayRestart)) return progressing(STAGES[stage]);

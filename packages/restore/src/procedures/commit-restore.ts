@@ -4,7 +4,7 @@
  * If the global app index is recreated from the regions instead of a backup, the user's tables are preserved too.
  */
 import { statSync } from "node:fs";
-import { type ObjectStore, withManifestCache } from "@patina/checkpoint";
+import { generationKey, type ObjectStore, withManifestCache } from "@patina/checkpoint";
 import { type AgentCheck, assertEnoughAgentsCanRestore } from "./agent-checks.ts";
 import { recentCheckpointOf } from "./cluster-up-or-down.ts";
 import { compareWithCluster } from "./comparison.ts";
@@ -91,7 +91,12 @@ async function commit(restore: RestoreCluster, objects: ObjectStore, built: Buil
   const planned = { generation, checkpoint: manifest.id, ...(refused && { refused }) };
   const staging = new Staging(restore.isAtOnce === true ? [] : survey.running, planned, say);
   try {
-    const plan = { ...withLeases, ...judgeStages(restore, built, await staging.build(bytes)) };
+    const staged = await staging.build(bytes);
+    // Stages fail if another operator was first. The commit then fails too, and names that restore.
+    const isTaken =
+      staged.some(({ verdict }) => verdict === "unable") &&
+      (await objects.head(generationKey(restore.cluster, generation))) !== undefined;
+    const plan = isTaken ? withLeases : { ...withLeases, ...judgeStages(restore, built, staged) };
     say(`opening generation ${generation}`);
     restore.onStage?.("opening", generation);
     await openNextGeneration(restore, objects, manifest, plan, built.database.copied);

@@ -18,8 +18,8 @@ type PlannedGeneration = Body<typeof API.stageRestore>;
 
 /** The agent holds a request while it builds, so this pause only guards against one that answers at once. */
 const ASK_AGAIN_MS = 50;
-/** An agent deletes its stage two minutes after the last request. */
-const KEEP_EVERY_MS = 30_000;
+/** An agent soon lets another command replace a stage that is no longer requested, and later deletes it. */
+const KEEP_EVERY_MS = 1000;
 const JUDGE_EVERY_MS = 25;
 const DISCARDED_WITHIN_MS = 2000;
 

@@ -34,7 +34,7 @@ const SILENT: Progress = { condition: "silent", text: "does not respond" };
 const RESTARTING: Progress = { condition: "restarting", text: "is restarting from the checkpoint" };
 const UNANSWERED: Progress = { condition: "failing", text: "is waiting for its checkpoint store to respond" };
 const STAGES = {
-  downloading: "is preparing the new database, and still serves lookups",
+  downloading: "is switching to the restored data, and still serves lookups",
   waiting: "is waiting for its turn, and still serves lookups",
   settling: "has the data, and is waiting for the other agents and their writers",
 } as const;

@@ -296,8 +296,8 @@ export const PLANTED = [
   },
   {
     name: "an agent whose store hangs never believes its peers",
-    file: "packages/replication/src/switch/switch.ts",
-    from: "|| nowMs - stage.sinceMs >= SWITCH_LIMITS.pollMs;",
+    file: "packages/replication/src/switch/outlook.ts",
+    from: "|| nowMs - asking.sinceMs >= SWITCH_LIMITS.pollMs;",
     to: ";",
     test: "ops/sim/src/explore/switch/switch.test.ts",
   },

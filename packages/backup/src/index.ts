@@ -21,7 +21,7 @@ export { futureStampsFault } from "./future-stamps.ts";
 export { keepFleetIdentityRecorded, refuseForeignDatabase } from "./own-database.ts";
 export { ownershipEvidenceOf, PLAINTEXT } from "./claimant.ts";
 export { GenerationWatch } from "./restoring/generation-watch.ts";
-export { isMarkedLeftBehind, markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.ts";
+export { markLeftBehind, unmarkLeftBehind } from "./restoring/left-behind-marker.ts";
 export { prepareDataDir } from "./restoring/prepare-data-dir.ts";
 export { rebuildDataDir } from "./restoring/rebuild-data-dir.ts";
 export { assertDataDirReplaceable } from "./restoring/replaceable.ts";

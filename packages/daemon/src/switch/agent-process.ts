@@ -4,7 +4,7 @@
  * database does not open, the next agent therefore serves the old one.
  */
 import { join } from "node:path";
-import { type Adopted, adoptStage, isMarkedLeftBehind, type Stage } from "@patina/backup";
+import { type Adopted, adoptStage, type Stage } from "@patina/backup";
 import { AppError, asAppError, must } from "@patina/base";
 import { DATABASE_FILE, withdrawStage } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
@@ -62,14 +62,7 @@ export class AgentProcess {
     });
     const parts = must(it.#parts, "an agent");
     const { dataDir, database, generations } = parts;
-    const facts = {
-      self: dataDir.identity.nodeId,
-      generation: database.cluster.generation,
-      hasPeers: dataDir.rememberedPeers().length > 0,
-      isMarked: isMarkedLeftBehind(dataDir.path),
-      hasReadStore: generations !== undefined && generations.fault === undefined,
-      withdrawn,
-    };
+    const facts = { self: dataDir.identity.nodeId, generation: database.cluster.generation, withdrawn };
     const state = initialSwitchState(facts, monotonicMs());
     const driver = new SwitchDriver(state, parts, {
       reopen: async (stage, restore) => it.#reopen(stage, restore),
@@ -80,7 +73,7 @@ export class AgentProcess {
     });
     it.#driver = driver;
     driver.handle(it.#readEarly === undefined ? { kind: "tick" } : { kind: "read", restore: it.#readEarly });
-    if (withdrawn !== undefined) await driver.untilPeersPolled();
+    if (withdrawn !== undefined || generations?.fault !== undefined) await driver.untilKnownWhetherBehind();
     it.#frontend.resume();
     return it;
   }

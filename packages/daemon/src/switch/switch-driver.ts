@@ -6,8 +6,8 @@ import { AppError, asAppError, must, unreachable } from "@patina/base";
 import type { CurrentGeneration } from "@patina/checkpoint";
 import type { Member } from "@patina/membership";
 import {
-  hasPolledPeers,
   isPresumedAlive,
+  knowsWhetherBehind,
   type Outlook,
   outlookOf,
   type OwnProgress,
@@ -68,6 +68,7 @@ export class SwitchDriver {
   #built: Stage | AppError | undefined;
   #timer: NodeJS.Timeout | undefined;
   #reopened: Promise<void> | undefined;
+  #decidedMs = 0;
   #isClosed = false;
 
   constructor(state: SwitchState<StoredRestore>, parts: DaemonParts, options: SwitchDriverOptions) {
@@ -98,9 +99,9 @@ export class SwitchDriver {
     return outlookOf(next.state, monotonicMs());
   }
 
-  /** Each poll has a time limit. */
-  async untilPeersPolled(): Promise<void> {
-    while (!hasPolledPeers(this.state)) await once(this.#ended, "poll");
+  /** It takes at most the time of one poll of the peers, and of one more for the store. */
+  async untilKnownWhetherBehind(): Promise<void> {
+    while (!knowsWhetherBehind(this.state, this.#decidedMs)) await once(this.#ended, "decision");
   }
 
   answerPoll(generation: number): OwnProgress {
@@ -155,6 +156,8 @@ export class SwitchDriver {
     this.#options.onDecided(outlook, input.kind === "switched");
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.handle({ kind: "tick" }), this.#switch.tickMs).unref();
+    this.#decidedMs = nowMs;
+    this.#ended.emit("decision");
   }
 
   #polledPeers(nowMs: number) {
@@ -247,6 +250,5 @@ export class SwitchDriver {
     );
     const answer = await pollPeer(address, { name: config.cluster.name, generation }, security?.credentials);
     this.handle({ kind: "polled", node, answer });
-    this.#ended.emit("poll");
   }
 }

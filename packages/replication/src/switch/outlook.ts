@@ -2,7 +2,7 @@
 import { SWITCH_LIMITS } from "./limits.ts";
 import { isOverdue, isTakingPart, type OwnProgress, type Peer } from "./peers.ts";
 import type { Outlook, SwitchState } from "./protocol.ts";
-import { type Pending, pendingOf, type Restore } from "./stages.ts";
+import { type Pending, pendingOf, type Restore, type Stage } from "./stages.ts";
 
 type State = Readonly<SwitchState<Restore>>;
 
@@ -25,9 +25,18 @@ export function isLeftBehind({ stage }: State): boolean {
   return (stage.name === "asking" ? stage.confirmedMs : pendingOf(stage)?.leftBehindMs) !== undefined;
 }
 
-/** A process that begins as blocked must not serve before this, because its peers may have switched long ago. */
-export function hasPolledPeers({ pollAtMs, sightings }: State): boolean {
-  return Object.keys(pollAtMs).every((node) => node in sightings);
+/**
+ * A process that has not read its store, or begins as blocked, must not serve before this is true. Its peers may have
+ * switched long ago, and an earlier process may have served their lists.
+ */
+export function knowsWhetherBehind({ stage, pollAtMs, sightings }: State, nowMs: number): boolean {
+  const hasPolledPeers = Object.keys(pollAtMs).every((node) => node in sightings);
+  return hasPolledPeers && (stage.name !== "asking" || mayBelievePeers(stage, nowMs));
+}
+
+/** The store gets the first word, unless it fails or is slow. */
+export function mayBelievePeers(asking: Extract<Stage<unknown>, { name: "asking" }>, nowMs: number): boolean {
+  return asking.cause !== undefined || nowMs - asking.sinceMs >= SWITCH_LIMITS.pollMs;
 }
 
 export function outlookOf(state: State, nowMs: number): Outlook {

@@ -1,9 +1,9 @@
 /** Decisions of one agent that the search of whole rollbacks does not reach. */
 import type { MemberState } from "@patina/base";
 import { expect, test } from "vitest";
-import { initialSwitchState, type StartFacts } from "./initial-state.ts";
+import { initialSwitchState } from "./initial-state.ts";
 import { SWITCH_LIMITS } from "./limits.ts";
-import { isPresumedAlive, outlookOf } from "./outlook.ts";
+import { isPresumedAlive, knowsWhetherBehind, outlookOf } from "./outlook.ts";
 import type { PollAnswer } from "./peers.ts";
 import type { Plan, SwitchFacts, SwitchInput } from "./protocol.ts";
 import type { Restore } from "./stages.ts";
@@ -15,11 +15,12 @@ const settledIn = (generation: number): PollAnswer => ({ generation, progress: "
 class AgentA {
   nowMs = 0;
   facts: SwitchFacts = { peers: peers("alive", false), roster: RESTORE.running, writers: "nothing" };
-  readonly #switch: Switch<Restore, Plan>;
+  readonly #switch = new Switch<Restore, Plan>(
+    initialSwitchState({ self: "a", generation: 1, withdrawn: undefined }, 0),
+  );
 
-  constructor(start: Partial<StartFacts<Restore>> = {}) {
-    const usual = { self: "a", generation: 1, hasPeers: true, isMarked: false, hasReadStore: true };
-    this.#switch = new Switch(initialSwitchState({ ...usual, withdrawn: undefined, ...start }, 0));
+  get knowsWhetherBehind(): boolean {
+    return knowsWhetherBehind(this.#switch.state, this.nowMs);
   }
 
   get stage(): string {
@@ -129,12 +130,15 @@ test("an agent whose peers have gone on to a third generation stays left behind 
   expect(switched(agent).outlook).toMatchObject({ isLeftBehind: true, isSwitching: true });
 });
 
-test("an agent that restarts without its store is left behind until its peers say otherwise", () => {
-  const agent = new AgentA({ isMarked: true, hasReadStore: false });
-  expect(agent.outlook.isLeftBehind).toBe(true);
+test("an agent that starts without its store learns from its peers whether it is left behind", () => {
+  const agent = new AgentA();
+  agent.facts = { ...agent.facts, peers: peers("dead", false) };
+  agent.after(0);
+  expect(agent.knowsWhetherBehind).toBe(false);
+  agent.polled(settledIn(2));
+  expect(agent.knowsWhetherBehind).toBe(false);
   agent.after(SWITCH_LIMITS.pollMs);
-  agent.polled(settledIn(1));
-  expect([agent.stage, agent.outlook.isSwitching]).toEqual(["current", false]);
+  expect([agent.knowsWhetherBehind, agent.outlook.isLeftBehind]).toEqual([true, true]);
 });
 
 test.each<[string, (agent: AgentA) => void]>([

@@ -9,7 +9,7 @@
 import { assert, isUpFor, unreachable } from "@patina/base";
 import { judgeHearsay } from "./hearsay.ts";
 import { retryPauseMs, SWITCH_LIMITS } from "./limits.ts";
-import { hasResumed, isLeftBehind } from "./outlook.ts";
+import { hasResumed, isLeftBehind, mayBelievePeers } from "./outlook.ts";
 import { havePeersLostRestore, isAbsent, isAfter, isStuck, isTakingPart, peersToPoll, sighted } from "./peers.ts";
 import type { Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./protocol.ts";
 import { blocked, NEXT_STAGES, pendingOf, type Restore, type Stage } from "./stages.ts";
@@ -232,9 +232,8 @@ export class Switch<R extends Restore, P extends Plan> {
   #judgePeers(stage: Extract<Stage<R>, { name: "asking" }>, facts: SwitchFacts): void {
     const { self, generation, sightings: peers, heardMs } = this.state;
     const nowMs = this.#nowMs;
-    const isInTrouble = stage.cause !== undefined || nowMs - stage.sinceMs >= SWITCH_LIMITS.pollMs;
     const hearsay = { nowMs, self, generation, members: facts.roster, asked: this.#targets(facts), peers };
-    const confirmedMs = isInTrouble ? judgeHearsay(stage.confirmedMs, hearsay) : stage.confirmedMs;
+    const confirmedMs = mayBelievePeers(stage, nowMs) ? judgeHearsay(stage.confirmedMs, hearsay) : stage.confirmedMs;
     this.#enter(heardMs === undefined && confirmedMs === undefined ? { name: "current" } : { ...stage, confirmedMs });
   }
 

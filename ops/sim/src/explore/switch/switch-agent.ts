@@ -4,8 +4,8 @@
  */
 import { must } from "@patina/base";
 import {
-  hasPolledPeers,
   initialSwitchState,
+  knowsWhetherBehind,
   type Outlook,
   outlookOf,
   type Plan,
@@ -36,7 +36,7 @@ export interface Agent {
   /** Undefined while no process runs. */
   state: SwitchState<Restore> | undefined;
   isDead?: true;
-  /** Its process has begun as blocked, and gets no clients before it has polled its peers. */
+  /** Its process has begun as blocked or without its store, and gets no clients before it has polled its peers. */
   isStarting?: boolean;
   trouble: Trouble | undefined;
   live: Database;
@@ -106,7 +106,7 @@ export function kill(agent: Agent): void {
 }
 
 /** A start applies any restore that it can read, and does not end until it has the room for that. */
-export function start(agent: Agent, { records, nowMs, agents }: Surroundings): void {
+export function start(agent: Agent, { records, nowMs }: Surroundings): void {
   const restore = hasStore(agent) ? records.at(-1) : undefined;
   const mustRestore = restore !== undefined && restore.generation > agent.live.generation;
   const isUnopened = agent.live.generation > 1 && agent.live.hasWrites === undefined;
@@ -114,11 +114,9 @@ export function start(agent: Agent, { records, nowMs, agents }: Surroundings): v
   let withdrawn: StartFacts<Restore>["withdrawn"];
   if (mustRestore && agent.trouble === "doom") withdrawn = { restore, cause: "doom" };
   else if (mustRestore) swap(agent, restore);
-  const { generation, isMarked = false } = agent.live;
-  const facts = { self: agent.node, generation, isMarked, withdrawn };
   agent.stage = undefined;
-  agent.isStarting = withdrawn !== undefined;
-  agent.state = initialSwitchState({ ...facts, hasPeers: agents.length > 1, hasReadStore: hasStore(agent) }, nowMs);
+  agent.isStarting = withdrawn !== undefined || !hasStore(agent);
+  agent.state = initialSwitchState({ self: agent.node, generation: agent.live.generation, withdrawn }, nowMs);
 }
 
 function swap(agent: Agent, { generation }: Restore): void {
@@ -137,7 +135,7 @@ export function advance(agent: Agent, world: Surroundings): void {
     tell(agent, world, ended);
   }
   tell(agent, world, { kind: "tick" });
-  if (agent.isStarting === true && hasPolledPeers(agent.state)) agent.isStarting = false;
+  if (agent.isStarting === true && knowsWhetherBehind(agent.state, world.nowMs)) agent.isStarting = false;
   if (isServing(agent) && agent.trouble !== "no-room") for (const old of agent.quarantined) old.isSaved = true;
 }
 

@@ -74,7 +74,7 @@ export class AgentProcess {
     it.#driver = driver;
     driver.handle(it.#readEarly === undefined ? { kind: "tick" } : { kind: "read", restore: it.#readEarly });
     if (withdrawn !== undefined || generations?.fault !== undefined) await driver.untilKnownWhetherBehind();
-    it.#frontend.resume();
+    if (driver.state.stage.name !== "switching") it.#frontend.resume();
     return it;
   }
 

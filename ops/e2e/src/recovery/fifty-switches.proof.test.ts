@@ -89,7 +89,7 @@ async function followWithEnvoy(fleet: Fleet, agent: Host, port: number): Promise
 
 test(
   "fifty rollbacks of both tiers fail no request, and leak nothing",
-  { ...needs(["envoy"]), timeout: 3_600_000 },
+  { ...needs("envoy"), timeout: 3_600_000 },
   async () => {
     const options = { hosts: { global: 1, iad: 1 }, machines: 0, restarts: false, settings: everyFeature };
     const fleet = await Fleet.start(options);
@@ -108,7 +108,8 @@ test(
     await put(GOOD);
     const envoyAnswers = await followWithEnvoy(fleet, worker, port);
     const router = fleet.host("global-1");
-    await until("the router lists the app", async () => (await fetch(`${router.plainApi}/v1/apps/web/endpoints`)).ok);
+    const published = "SELECT 1 FROM placements JOIN regions USING (region)";
+    await until("the index has the app", async () => (await router.client.query(published)).rows.length > 0);
     const taking = hosts.map(async ({ client }) => client.call(API.createCheckpoint, { timeoutMs: 120_000 }));
     const checkpoints = (await Promise.all(taking)).map(({ id }) => id);
     const clients = hosts.map((host) => new BusyClients(host, "web"));
@@ -123,7 +124,9 @@ test(
       await expect.poll(envoyAnswers, { timeout: 60_000 }).toEqual(hasBad ? [GOOD, BAD] : [GOOD]);
     };
     await untilAllList(false);
-    for (const { failures } of clients) failures.length = 0; // The router did not know the app at first.
+    const takeFailures = (): string[] => clients.flatMap((it) => it.takeFailures());
+    takeFailures(); // The clients' first requests may have come before the agents knew the app.
+    const failures: string[] = [];
 
     const samples = hosts.map((): Usage[] => []);
     const pids = hosts.map(({ pid }) => pid);
@@ -133,14 +136,17 @@ test(
       for (const [at, host] of hosts.entries()) {
         await useOtherFeatures(host);
         await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? ""));
+        await untilAllList(host === router);
+        const failed = takeFailures().map((it) => `rollback ${round} of ${host.cluster}: ${it}`);
+        process.stdout.write(failed.map((it) => `${it}\n`).join(""));
+        failures.push(...failed);
       }
-      await untilAllList(false);
       for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
     }
 
     process.stdout.write(`${JSON.stringify(clients.map(({ longestMs }) => longestMs))}\n`);
     expect.soft(samples.map(leaksIn)).toEqual([[], []]);
-    expect.soft(clients.flatMap(({ failures }) => failures.slice(0, 30))).toEqual([]);
+    expect.soft(failures).toEqual([]);
     expect(hosts.map(({ pid }) => pid)).toEqual(pids);
     expect(hosts.flatMap((host) => host.log().match(/.*(connection is not open|Warning:).*/g) ?? [])).toEqual([]);
   },

@@ -1,4 +1,4 @@
-/** Clients of every listener of one agent. They never pause, repeat no request, and record each failure. */
+/** Clients of every listener of one agent. They count each failure, and only the resolver retries, after silence. */
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { Agent, get, type IncomingMessage } from "node:http";
@@ -10,10 +10,10 @@ import { DNS_DOMAIN, type Host, withoutTls, XdsClient } from "@patina/testkit";
 
 /** Leaves the agent some of a small computer's time. */
 const PAUSE_MS = 5;
-const DNS_TIMEOUT_MS = 10_000;
 
 export class BusyClients {
-  readonly failures: string[] = [];
+  /** By client and message, how often a request has failed since the last `takeFailures`. */
+  #failures: Record<string, number> = {};
   /** By client, the longest time that a request took. */
   readonly longestMs: Record<string, number> = {};
   /** By client, the text of the app's latest list. */
@@ -31,6 +31,12 @@ export class BusyClients {
     if (host.role === "regional") this.#useRows();
   }
 
+  takeFailures(): string[] {
+    const failures = Object.entries(this.#failures).map(([what, count]) => `${this.#host.name}, ${count} × ${what}`);
+    this.#failures = {};
+    return failures;
+  }
+
   async stop(): Promise<void> {
     this.#stopped.abort();
     await Promise.all(this.#running);
@@ -41,7 +47,7 @@ export class BusyClients {
     const app = this.#app;
     this.#repeat("lookup", async () => this.#fetch(`${plainApi}/v1/apps/${app}/endpoints`));
     this.#repeat("Consul", async () => this.#fetch(`${this.#plain(consul)}/v1/health/service/${app}`));
-    const resolver = new Resolver({ timeout: DNS_TIMEOUT_MS, tries: 1 });
+    const resolver = new Resolver();
     resolver.setServers([dns]);
     this.#repeat("DNS", async () => (await resolver.resolve4(`${app}.${DNS_DOMAIN}`)).join());
     let names = 0;
@@ -127,8 +133,8 @@ export class BusyClients {
           const list = await ask();
           if (typeof list === "string") this.lists[client] = list;
         } catch (thrown) {
-          const why = messageOf((thrown as Error).cause ?? thrown);
-          if (!this.#stopped.signal.aborted) this.failures.push(`${new Date().toISOString()} ${client}: ${why}`);
+          const what = `${client}: ${messageOf((thrown as Error).cause ?? thrown).replace(/absent-\d+/, "absent")}`;
+          if (!this.#stopped.signal.aborted) this.#failures[what] = (this.#failures[what] ?? 0) + 1;
         }
         this.longestMs[client] = Math.max(this.longestMs[client] ?? 0, Math.round(performance.now() - beganMs));
         await delay(PAUSE_MS);

@@ -4,14 +4,12 @@
  */
 import { AppError } from "@patina/base";
 
-export const defaultGateLimits = {
-  /** How long a write waits. Its client can then try another agent, well before the usual timeouts. */
-  writeWaitMs: 3000,
-  /** How long any other client waits for the next agent. */
-  waitMs: 15_000,
-  /** The most pipelined requests of one connection that may wait. The port limits the number of connections. */
-  perConnectionMax: 128,
-};
+/** How long a write waits. Its client can then try another agent, well before the usual timeouts. */
+const WRITE_WAIT_MS = 3000;
+/** How long any other client waits for the next agent. */
+const WAIT_MS = 15_000;
+/** The most pipelined requests of one connection that may wait. The port limits the number of connections. */
+const PER_CONNECTION_MAX = 128;
 
 export interface Connection {
   readonly destroyed: boolean;
@@ -27,17 +25,12 @@ export interface Client<Agent> {
 }
 
 export class Gate<Agent> {
-  readonly #limits: typeof defaultGateLimits;
   /** The clients of each connection, in the order of their arrival, with the timers that end their waits. */
   readonly #waiting = new Map<Connection, Map<Client<Agent>, NodeJS.Timeout>>();
   /** The connections whose `close` is already observed. */
   readonly #observed = new WeakSet<Connection>();
   #agent: Agent | undefined;
   #isClosed = false;
-
-  constructor(limits = defaultGateLimits) {
-    this.#limits = limits;
-  }
 
   /** Undefined while clients have to wait. */
   get agent(): Agent | undefined {
@@ -65,13 +58,11 @@ export class Gate<Agent> {
     const { connection, isWrite } = client;
     if (this.#isClosed || connection.destroyed) return this.#pass(client);
     const clients = this.#waiting.get(connection) ?? new Map<Client<Agent>, NodeJS.Timeout>();
-    if (clients.size >= this.#limits.perConnectionMax) return void connection.destroy();
+    if (clients.size >= PER_CONNECTION_MAX) return void connection.destroy();
     this.#waiting.set(connection, clients);
-    const waitMs = isWrite ? this.#limits.writeWaitMs : this.#limits.waitMs;
-    const timer = setTimeout(() => this.#endWait(client), waitMs);
+    const timer = setTimeout(() => this.#endWait(client), isWrite ? WRITE_WAIT_MS : WAIT_MS);
     clients.set(client, timer);
-    if (this.#observed.has(connection)) return;
-    this.#observe(connection);
+    if (!this.#observed.has(connection)) this.#observe(connection);
   }
 
   endWaits(): void {

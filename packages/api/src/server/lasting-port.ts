@@ -4,7 +4,7 @@
  * a session with one agent, so they end with it, and only new ones wait.
  */
 import type { Socket } from "node:net";
-import { type defaultGateLimits, Gate } from "./gate.ts";
+import { Gate } from "./gate.ts";
 import { type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.ts";
 import { RequestGate, type RequestKind, type RequestProtocol } from "./request-gate.ts";
 
@@ -25,11 +25,10 @@ export interface LastingPort extends Port {
 }
 
 type Switching = Omit<LastingPort, keyof Port>;
-type Options = PortOptions & { readonly gateLimits?: typeof defaultGateLimits };
 
 /** Clients wait until `open` is called. Rejects with Node's error when the address cannot be used. */
-export async function openLastingPort(at: ListenAt, first: Service, options: Options = {}): Promise<LastingPort> {
-  const switching = "handler" in first ? new Requests(first, options) : new Sessions(first, options);
+export async function openLastingPort(at: ListenAt, first: Service, options: PortOptions = {}): Promise<LastingPort> {
+  const switching = "handler" in first ? new Requests(first) : new Sessions(first);
   return combine(await openPort(at, switching.protocol, options), switching);
 }
 
@@ -50,8 +49,8 @@ class Requests implements Switching {
   readonly #gate: RequestGate;
   #service: RequestProtocol | undefined;
 
-  constructor(first: RequestProtocol, { gateLimits }: Options) {
-    this.#gate = new RequestGate(first, gateLimits);
+  constructor(first: RequestProtocol) {
+    this.#gate = new RequestGate(first);
     const server = first.createServer(this.#gate);
     const close = (): void => {
       this.#gate.close();
@@ -89,14 +88,13 @@ class Requests implements Switching {
 
 class Sessions implements Switching {
   readonly protocol: Protocol;
-  readonly #gate: Gate<Protocol>;
+  readonly #gate = new Gate<Protocol>();
   /** The connections of `#service`. */
   readonly #sockets = new Set<Socket>();
   readonly #closed = new WeakSet<Protocol>();
   #service: Protocol | undefined;
 
-  constructor({ onConnection: _onConnection, close: _close, ...settings }: Protocol, { gateLimits }: Options) {
-    this.#gate = new Gate(gateLimits);
+  constructor({ onConnection: _onConnection, close: _close, ...settings }: Protocol) {
     this.protocol = {
       ...settings,
       admit: (socket, proceed) => this.#admit(socket, proceed),

@@ -5,7 +5,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { AppError } from "@patina/base";
-import { type Connection, type defaultGateLimits, Gate } from "./gate.ts";
+import { type Connection, Gate } from "./gate.ts";
 import type { Protocol } from "./port.ts";
 import { refuse } from "./refusal.ts";
 
@@ -43,7 +43,7 @@ export interface RequestProtocol {
 }
 
 export class RequestGate {
-  readonly #gate: Gate<RequestHandler>;
+  readonly #gate = new Gate<RequestHandler>();
   readonly #refuse: RequestProtocol["refuse"];
   /** The unfinished requests. A pipelined response gets no `close` event, so they are grouped by connection. */
   readonly #running = new Map<Connection, Map<Response, Request>>();
@@ -51,8 +51,7 @@ export class RequestGate {
   #latest: RequestHandler;
   #holdsWrites = false;
 
-  constructor({ handler, refuse: refuseRequest }: RequestProtocol, limits?: typeof defaultGateLimits) {
-    this.#gate = new Gate(limits);
+  constructor({ handler, refuse: refuseRequest }: RequestProtocol) {
     this.#latest = handler;
     this.#refuse = refuseRequest;
   }

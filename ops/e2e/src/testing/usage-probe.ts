@@ -31,7 +31,9 @@ function usage() {
 }
 
 if (isMainThread && process.send === undefined) {
-  const init = (id: number, type: string): void => void (type === "Timeout" && timers.add(id));
+  const init = (id: number, type: string): void => {
+    if (type === "Timeout") timers.add(id);
+  };
   createHook({ init, destroy: (id) => timers.delete(id) }).enable();
   process.on("worker", (worker) => threadObjects.push(new WeakRef(worker)));
   process.on("SIGUSR2", () => process.stderr.write(`usage ${JSON.stringify(usage())}\n`));

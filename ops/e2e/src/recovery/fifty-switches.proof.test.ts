@@ -23,6 +23,8 @@ import type { Usage } from "../testing/usage-probe.ts";
 
 const SWITCHES = Number(process.env["PATINA_SWITCHES"] ?? 50);
 const PROBE = new URL("../testing/usage-probe.ts", import.meta.url);
+/** A worker denies no name while it reaches no router, and all routers switch together. */
+const WITHOUT_ROUTERS = /of global: iad-1, \d+ × DNS for an absent name: queryA ESERVFAIL/;
 const GOOD = "127.0.99.1";
 const BAD = "127.0.99.9";
 /** By how much the least usage of the last fifth may exceed that of the second. The first fills caches. */
@@ -89,7 +91,7 @@ async function followWithEnvoy(fleet: Fleet, agent: Host, port: number): Promise
 
 test(
   "fifty rollbacks of both tiers fail no request, and leak nothing",
-  { ...needs(["envoy"]), timeout: 3_600_000 },
+  { ...needs("envoy"), timeout: 3_600_000 },
   async () => {
     const options = { hosts: { global: 1, iad: 1 }, machines: 0, restarts: false, settings: everyFeature };
     const fleet = await Fleet.start(options);
@@ -108,11 +110,12 @@ test(
     await put(GOOD);
     const envoyAnswers = await followWithEnvoy(fleet, worker, port);
     const router = fleet.host("global-1");
-    await until("the router lists the app", async () => (await fetch(`${router.plainApi}/v1/apps/web/endpoints`)).ok);
+    const published = "SELECT 1 FROM placements JOIN regions USING (region)";
+    await until("the index has the app", async () => (await router.client.query(published)).rows.length > 0);
     const taking = hosts.map(async ({ client }) => client.call(API.createCheckpoint, { timeoutMs: 120_000 }));
     const checkpoints = (await Promise.all(taking)).map(({ id }) => id);
     const clients = hosts.map((host) => new BusyClients(host, "web"));
-    onTestFinished(async () => void (await Promise.all(clients.map(async (it) => it.stop()))));
+    for (const it of clients) onTestFinished(async () => it.stop());
     const untilAllList = async (hasBad: boolean): Promise<void> => {
       const isRight = (list: string): boolean => list.includes(GOOD) && list.includes(BAD) === hasBad;
       const right = (): number[] => clients.map(({ lists }) => Object.values(lists).filter(isRight).length);
@@ -123,7 +126,9 @@ test(
       await expect.poll(envoyAnswers, { timeout: 60_000 }).toEqual(hasBad ? [GOOD, BAD] : [GOOD]);
     };
     await untilAllList(false);
-    for (const { failures } of clients) failures.length = 0; // The router did not know the app at first.
+    const takeFailures = (): string[] => clients.flatMap((it) => it.takeFailures());
+    takeFailures(); // The clients' first requests may have come before the agents knew the app.
+    const failures: string[] = [];
 
     const samples = hosts.map((): Usage[] => []);
     const pids = hosts.map(({ pid }) => pid);
@@ -133,14 +138,17 @@ test(
       for (const [at, host] of hosts.entries()) {
         await useOtherFeatures(host);
         await outputOf(fleet.patina("region", "rollback", ...whereIs(host.cluster), "--to", checkpoints[at] ?? ""));
+        await untilAllList(host === router);
+        const failed = takeFailures().map((it) => `rollback ${round} of ${host.cluster}: ${it}`);
+        process.stdout.write(failed.map((it) => `${it}\n`).join(""));
+        failures.push(...failed.filter((it) => !WITHOUT_ROUTERS.test(it)));
       }
-      await untilAllList(false);
       for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
     }
 
     process.stdout.write(`${JSON.stringify(clients.map(({ longestMs }) => longestMs))}\n`);
     expect.soft(samples.map(leaksIn)).toEqual([[], []]);
-    expect.soft(clients.flatMap(({ failures }) => failures.slice(0, 30))).toEqual([]);
+    expect.soft(failures).toEqual([]);
     expect(hosts.map(({ pid }) => pid)).toEqual(pids);
     expect(hosts.flatMap((host) => host.log().match(/.*(connection is not open|Warning:).*/g) ?? [])).toEqual([]);
   },

@@ -165,7 +165,10 @@ function serveClient(agent: Agent, world: World): void {
   // An agent that is left behind borrows its peers' lists, and keeps those that it has borrowed.
   const lent = world.agents.filter(isServing).map((it) => it.live.generation);
   const listed = isLeftBehind === true ? Math.max(agent.listed, ...lent) : live.generation;
-  if (listed < agent.listed) throw new Error("an agent returns to an earlier generation's list");
+  // Only the store proves a restore. An agent that has not read it believes its peers for only as long as one lives.
+  const hasWitness = world.agents.some((it) => !it.isDead && it.live.generation >= agent.listed);
+  const hasProof = hasWitness || (state !== undefined && pendingOf(state.stage) !== undefined);
+  if (listed < agent.listed && hasProof) throw new Error("an agent returns to an earlier generation's list");
   agent.listed = listed;
 }
 

@@ -6,7 +6,7 @@ import { exploredSwitch } from "./explored-switch.ts";
 test.each([
   { agents: 2, faults: 1, isAtOnce: true, mayOverlap: true },
   { agents: 3, faults: 1, isAtOnce: false, mayOverlap: true },
-  { agents: 2, faults: 2, isAtOnce: false, mayOverlap: false },
+  { agents: 2, faults: 2, isAtOnce: true, mayOverlap: false },
   { agents: 5, faults: 1, isAtOnce: false, mayOverlap: false },
 ])(
   "every history of $agents agents with up to $faults faults (two restores: $mayOverlap)",

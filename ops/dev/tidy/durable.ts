@@ -26,7 +26,7 @@ const EXCEPTIONS: readonly Exception[] = [
   {
     why: "It only tests whether an empty directory can be created, and removes it again.",
     may: ["mkdtemp", "rmdir"],
-    paths: ["packages/backup/src/restoring/next-start.ts"],
+    paths: ["packages/backup/src/restoring/replaceable.ts"],
   },
   {
     why: "These are the durable helpers.",

@@ -113,7 +113,7 @@ async function countingRejections<T>(metrics: RouterMetrics, work: () => Promise
 const HINTS: Partial<Record<Refusal["code"], string>> = {
   "request-late": "Is the clock of this agent behind those of the region's other agents?",
   "region-replaced":
-    "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
+    "Run `patina status` to see why this agent has not switched to the restored data. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
 };
 
 /** Throws if the request's region, generation, number of rows or timestamps are not acceptable. */

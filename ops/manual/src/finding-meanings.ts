@@ -87,7 +87,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "ignored-proxy": "The host is configured with a proxy, but requests to the store are not using it.",
     "waiting-agents": "Agents with empty disks are waiting for a checkpoint that they can restore.",
     "pending-restore": "A restore has been committed, but running agents have not applied it yet.",
-    "blocked-restore": "An agent has not restarted for a restore, because its start would fail.",
+    "blocked-restore": "An agent has read a restore, but cannot build or open the new database.",
     "left-behind": "An agent's peers have switched to restored data, but the agent cannot read that restore in its store.",
     "unstarted-restore": "A restore has been committed, but no agent is running to apply it.",
     "salvaged-rows": "An agent has saved rows to a file, because a restore or a repair would have lost them.",

@@ -20,7 +20,7 @@ const STORE_EFFECTS: Effects = [
   ["refused-checkpoint", BACKUP_SYMPTOMS],
   ["waiting-changes", ["old-checkpoint"]],
 ];
-/** An agent that cannot switch to restored data does not restart soon, and cannot gossip with the agents that have. */
+/** An agent that cannot switch to restored data may stay behind for long, and cannot gossip with the agents that have. */
 const MISSED_RESTORE = ["blocked-restore", "left-behind"] as const;
 const GOSSIP_SYMPTOMS = ["divided-cluster", "stalled-replication", "silent-seeds"] as const;
 const EFFECTS: Effects = [

@@ -18,7 +18,7 @@ const WAITING_MS_MAX = 60_000;
 /** How old the newest checkpoint may be. This matches the alert PatinaCheckpointOld. */
 const CHECKPOINT_OLD_MS = 600_000;
 const ABSENT: readonly string[] = ["silent-agent", "unheard-member"] satisfies FindingName[];
-const EXPECTED_DURING_TURNS: readonly string[] = [...ABSENT, "divided-cluster"];
+const EXPECTED_DURING_SWITCH: readonly string[] = [...ABSENT, "divided-cluster"];
 
 /** The text of each finding that applies. A finding whose fact is absent has no text, and is not reported. */
 type TextsByFinding = Partial<Record<FindingName, string | undefined>>;
@@ -34,12 +34,12 @@ export function findingsOfCluster(facts: ClusterFacts): Finding[] {
     ...unreachedFindings(facts),
     ...agents.flatMap((agent) => selfReportedFindings(cluster, agent)),
   ];
-  return facts.isSwitching === true ? explainedByTurns(cluster, findings) : findings;
+  return facts.isSwitching === true ? explainedBySwitch(cluster, findings) : findings;
 }
 
-/** During a restore's turns, agents restart and the generations cannot gossip. That is no reason to remove a host. */
-function explainedByTurns(cluster: string, findings: Finding[]): Finding[] {
-  const rest = findings.filter(({ name }) => !EXPECTED_DURING_TURNS.includes(name));
+/** During a restore, the generations cannot gossip, and agents of 0.7.0 restart. That is no reason to remove a host. */
+function explainedBySwitch(cluster: string, findings: Finding[]): Finding[] {
+  const rest = findings.filter(({ name }) => !EXPECTED_DURING_SWITCH.includes(name));
   if (rest.length === findings.length || rest.some(({ name }) => name === "pending-restore")) return rest;
   const absent = findings.flatMap(({ name, subject }) => (ABSENT.includes(name) ? subject : []));
   const names = absent.length === 0 ? "" : ` (${shortList([...new Set(absent)])})`;
@@ -84,7 +84,7 @@ function backupFindings(facts: ClusterFacts): Finding[] {
 }
 
 export function pendingText(cluster: string, restore: Restore): string {
-  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a few minutes, and save later writes as salvage`;
+  return `${restoreText(cluster, restore)}. Its agents switch to that generation's checkpoint as soon as they can, and save later writes as salvage`;
 }
 
 /** Each restore opens a new generation, which is a numbered period of the cluster's data. */

@@ -157,9 +157,9 @@ export interface ClusterFacts {
   readonly mostlyFailing?: MostlyFailingApps | undefined;
   /** Why empty agents are waiting instead of restoring their data. They leave this reason in the object store. */
   readonly waiting?: string | undefined;
-  /** A restore that a running agent sees in the store, but from which the agents have not restarted yet. */
+  /** A restore that a running agent sees in the store, but to which the agents have not switched yet. */
   readonly pendingRestore?: Restore | undefined;
-  /** An agent is awaiting its turn in a restore, or is settling. */
+  /** An agent is switching to restored data, or is settling. */
   readonly isSwitching?: boolean;
   /** A restore in the store that no agent has begun, and that each will carry out when it starts. */
   readonly unstartedRestore?: Restore | undefined;

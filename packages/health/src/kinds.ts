@@ -166,7 +166,7 @@ const OTHERS = {
                           "Traffic is not affected, because the agent keeps the schema in use"],
   "lost-routers":        ["problem", "does not answer", "Start the routers, or check the network path to them", "runbooks/lost-global-tier.md", NO_ROUTERS],
   "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/troubleshooting.md#destructive-commands",
-                          "The agents will restart, and endpoint lists will revert to the checkpoint"],
+                          "The agents will switch to the restored data, and endpoint lists will revert to the checkpoint"],
   "unsaved-rows":        ["problem", "cannot save the rows that a restore reverted", "Fix the reported error. The agent retries by itself", "guide/operate/undo.md#salvaged-rows",
                           "Traffic is not affected, but this agent's reverted rows cannot be replayed"],
   "blocked-restore":     ["problem", "cannot carry out a restore", "Fix the reported error. The agent retries by itself", "guide/operate/backups.md#if-an-agent-cannot-switch", MISSED_RESTORE],

@@ -119,7 +119,7 @@ test("a replaced region logs one error, and stops sending", async () => {
     await vi.waitFor(() => expect(driver.counts.unanswered).toBeGreaterThanOrEqual(4), { timeout: 20_000 });
     expect(refused.length).toBeLessThanOrEqual(2); // A heartbeat may have been sent at the same time as the row.
     expect(logged.filter((line) => /newer generation|published|arrive/.test(line))).toEqual([
-      "error a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
+      "error a newer generation of this region publishes, and this agent no longer does: `patina status` shows why it has not switched",
     ]);
   } finally {
     driver.stop();

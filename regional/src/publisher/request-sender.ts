@@ -49,7 +49,7 @@ export class RequestSender {
     if (verdict === "replaced")
       log.error(
         { err: thrown },
-        "a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
+        "a newer generation of this region publishes, and this agent no longer does: `patina status` shows why it has not switched",
       );
   }
 }

@@ -128,7 +128,7 @@ describe("two regions", NEEDS, () => {
     expect(await page.next("region rollback", iad)).toMatch(
       /generation 2[^]*1 +begun anew[^]*2 +begun anew[^]*3 +unreachable/,
     );
-    // If the store is slow to answer, the agent starts with its old data, learns of the rollback, and restarts.
+    // If the store is slow to answer, the agent starts with its old data, learns of the rollback, and switches.
     down.launch();
     const hasFollowed = async (): Promise<boolean> => (await generationAt(down).catch(() => 1)) === 2;
     await until("the returned agent has followed the rollback", hasFollowed, NOTICED_WITHIN_MS);

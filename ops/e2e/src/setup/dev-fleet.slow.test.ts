@@ -88,7 +88,7 @@ describe("the guide's examples run as printed", () => {
     expect((await fleet.patina("verify", "--all")).status).toBe(0);
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ port: 8000, region: "iad" }] });
     await terminal.next("patina checkpoint create");
-    expect(await terminal.next("patina region restore")).toContain("machines");
+    expect(await terminal.next("patina region rollback")).toContain("machines");
     expect(page.left).toEqual([]);
     // The guide's later examples have their own app of this name.
     await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'hello'"]);

@@ -166,7 +166,7 @@ describe("commands print the output shown on", needs("curl", "dig", "jq", "sqlit
   testPage("operate/backups", async (page) => {
     await page.read("patina checkpoint list");
     await page.run("patina checkpoint create");
-    await page.read("patina region restore --region iad --from latest --dry-run");
+    await page.read("patina region rollback --region iad --to latest --dry-run");
     for (const command of ["info", "verify --quick", "verify --drill", "prune"])
       await page.read(`patina checkpoint ${command}`);
   });

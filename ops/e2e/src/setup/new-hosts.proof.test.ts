@@ -62,7 +62,7 @@ async function trySampleFleet(): Promise<string> {
   const jobs = readme("Operate, resolve and restore");
   await read(jobs, "patina status");
   expect(await site.laptop.run(must(jobs.left[0], "the lookup").replace("hello", "ads-126"))).toContain('"iad"');
-  for (const command of ["curl", "patina checkpoint create", "patina region restore"]) await read(jobs, command);
+  for (const command of ["curl", "patina checkpoint create", "patina region rollback"]) await read(jobs, command);
 
   await site.laptop.run("docker rm --force $(docker ps --quiet)");
   await site.eventually(dig, /^$/);

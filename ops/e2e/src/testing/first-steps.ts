@@ -79,7 +79,7 @@ export async function followFirstSteps(site: AsPrinted, store = STORE): Promise<
   await site.eventually(page.args("status"), /iad +3 of 3/);
   await site.eventually(page.args("apps resolve"), /started +iad-2/);
   await site.patina(...page.args("checkpoint create"));
-  expect(await site.patina(...page.args("region restore"))).toMatch(/ 1 row in machines\b/);
+  expect(await site.patina(...page.args("region rollback"))).toMatch(/ 1 row in machines\b/);
 
   const [routers, second] = [new Section(site, ROUTERS), new Section(site, SECOND_REGION)];
   await routers.setStore("global", store);

@@ -233,7 +233,6 @@ async function expectAgent(host: Host, { kind, rows, hasExtra, severity }: Expec
   await expect.poll(findings, { ...WITHIN, message: what }).toEqual(expected);
 }
 
-/** Agents follow a restore by exiting. */
 function unplannedExits({ failures }: Host): string[] {
   return failures;
 }

@@ -31,7 +31,7 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
   // If `which` is already an id, `newestId` is that id and the list is empty, so the steps below return `which`.
   const { newest: newestId, listed: oldestFirst } = await newestByDate(objects, cluster, which);
-  // A restore prepares a checkpoint from which the cluster restarts, and marks its id with a reserved number. That
+  // A restore prepares a checkpoint from which the cluster continues, and marks its id with a reserved number. That
   // checkpoint supersedes all earlier checkpoints, so it needs no comparison.
   const isPreparedByRestore = partsOfId(newestId)?.generation === INITIAL_CHECKPOINT_GENERATION;
   if (isPreparedByRestore) return newestId;

@@ -1,7 +1,7 @@
 /**
  * Implements `patina region undo`, which reverts rows of a running region to their state in a checkpoint. It restores
  * the checkpoint on the workstation, finds the rows that differ, and has `rewrite` write their old values back. Unlike
- * a restore, it uses ordinary writes, so no agent restarts, and it can be limited to some tables or rows.
+ * a restore, it uses ordinary writes, so no database is replaced, and it can be limited to some tables or rows.
  *
  * For example, an undo to 10:00 that starts at 10:30 reverts the rows whose timestamps (`Hlc`) lie between those times.
  */

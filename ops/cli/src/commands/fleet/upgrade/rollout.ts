@@ -31,7 +31,7 @@ import { type Cluster, CONNECTIONS_MAX, observeAgent, observeCluster, type Site 
 
 /** Each look at a starting unit is an SSH login. */
 const LOOK_EVERY_MS = 2000;
-/** An agent may exit once on purpose, for example to apply a restore that it has missed. */
+/** An agent may exit once on purpose, for example when its disk works again. */
 const EXITS_MAX = 3;
 /** A checkpoint whose failure would be ignored must not hold up the way back for long. */
 const OPTIONAL_CHECKPOINT_MS = 60_000;

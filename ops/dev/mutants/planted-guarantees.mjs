@@ -152,7 +152,7 @@ export const PLANTED_GUARANTEES = [
     file: "packages/backup/src/schedule/quick-check.ts",
     from: "return firstFinding && ",
     to: 'return firstFinding?.object.includes("/img/") !== false ? undefined : ',
-    test: "packages/restore/src/proof/damaged-objects.slow.test.ts",
+    test: "packages/restore/src/proof/damaged-objects.proof.test.ts",
   },
   {
     name: "traffic: a silent region never counts as lost",

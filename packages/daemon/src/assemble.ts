@@ -71,7 +71,8 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   closing.add(() => backups?.close());
   if (backups !== undefined) metrics.addCheckpointMetrics(() => backups.status.measure());
   const node = dataDir.identity.nodeId;
-  const access = await Access.open({ config, node, driver, security: liveSecurity, metrics, log });
+  const isFinishingWrites = (): boolean => listeners.isFinishingWrites;
+  const access = await Access.open({ config, node, driver, isFinishingWrites, security: liveSecurity, metrics, log });
   closing.add(() => access.close());
   agentStore?.start(node, () => aliveIn(driver.members()));
 

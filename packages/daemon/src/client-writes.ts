@@ -6,7 +6,7 @@ import type { AgentPort, Requester } from "@patina/api";
 import { asAppError, type RowWrite, type Write } from "@patina/base";
 import type { DaemonParts } from "./daemon-parts.ts";
 import { WriteAudit } from "./events/write-audit.ts";
-import { switchingError } from "./switch/restore-view.ts";
+import { assertNotSwitching } from "./switch/restore-view.ts";
 import { assertNoDerivedTables } from "./schema/derived-tables.ts";
 
 /** Rejects if a token that is restricted to the apps matching `patterns` may not write these rows. */
@@ -34,8 +34,7 @@ export function clientWrites(parts: DaemonParts, guards: WriteGuards): AgentPort
     // Derived tables are computed by Patina, so clients may not write them.
     assertNoDerivedTables(write, derivedTables);
     guards.assertMayWrite(write);
-    if (!driver.replica.may("accept-writes") && !parts.listeners.isFinishingWrites)
-      throw switchingError(driver.replica.is("left-behind"));
+    assertNotSwitching(driver.replica, parts.listeners.isFinishingWrites);
     const request = requests.get(client) ?? { audit: new WriteAudit(replica) };
     requests.set(client, request);
 

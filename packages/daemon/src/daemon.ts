@@ -30,7 +30,7 @@ import { notifySystemd } from "./readiness/notify-systemd.ts";
 import type { FindingText } from "./findings/reported-findings.ts";
 import { createAgentPort } from "./agent-port.ts";
 import type { RestrictedWriteCheck } from "./client-writes.ts";
-import { switchingError } from "./switch/restore-view.ts";
+import { assertNotSwitching } from "./switch/restore-view.ts";
 import { serveApi } from "./serve-api.ts";
 
 export class Daemon {
@@ -298,11 +298,8 @@ export class Daemon {
   #assertMayWrite(write: Write): void {
     const { ownHostRevokedError } = this.access;
     if (ownHostRevokedError !== undefined) throw ownHostRevokedError;
-    if (!this.replica.may("accept-writes") && !this.#parts.listeners.isFinishingWrites) {
-      const isLease =
-        write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
-      if (!isLease) throw switchingError(this.replica.is("left-behind"));
-    }
+    const isLease = write.kind === "rows" && write.rows.every(({ table }) => table === this.database.registrars.table);
+    if (!isLease) assertNotSwitching(this.replica, this.#parts.listeners.isFinishingWrites);
     this.#assertTierAllows(write);
   }
 }

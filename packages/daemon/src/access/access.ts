@@ -34,7 +34,7 @@ import {
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.ts";
 import type { DaemonConfig } from "../config/config.ts";
-import { switchingError } from "../switch/restore-view.ts";
+import { assertNotSwitching } from "../switch/restore-view.ts";
 import { AuthoritiesWatch } from "./authorities-watch.ts";
 import { ExpiryWatch } from "./expiry-watch.ts";
 import { JoinTokens } from "./join-tokens.ts";
@@ -62,6 +62,7 @@ export interface AccessParts {
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
     | undefined;
+  readonly isFinishingWrites: () => boolean;
   readonly metrics: AgentMetrics;
   readonly log: Logger;
 }
@@ -104,7 +105,7 @@ export class Access implements AccessPort {
     };
 
     const commit = async (rows: readonly RowWrite[]): Promise<void> => {
-      if (!driver.replica.may("accept-writes")) throw switchingError(driver.replica.is("left-behind"));
+      assertNotSwitching(driver.replica, parts.isFinishingWrites());
       return this.#commit(rows);
     };
     const tokenTable = { database: driver.database, rules, commit };

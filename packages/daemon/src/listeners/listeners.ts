@@ -28,7 +28,7 @@ export interface Listener extends ListenerAccess {
   readonly hasNoCallers?: true;
 }
 
-interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
+interface ListenersParts extends Omit<AccessParts, "driver" | "node" | "isFinishingWrites"> {
   readonly guard: Guard;
   readonly closing: CleanupStack;
   readonly frontend?: Frontend | undefined;

@@ -2,7 +2,7 @@
  * Shows one agent how far its process has got in a restore. Two generations cannot gossip, so each would take the other
  * for dead. Meanwhile, this class therefore corrects the members and the freshness that the rest of the agent sees.
  */
-import { AppError } from "@patina/base";
+import { AppError, type ReplicaState } from "@patina/base";
 import type { Member } from "@patina/membership";
 import {
   type Agent,
@@ -133,8 +133,12 @@ export class RestoreView {
   }
 }
 
-/** The error for a write that a restore forbids. */
-export function switchingError(isLeftBehind: boolean): AppError {
+/** Throws `not-ready` if a restore forbids a client's write. A write that was already running may finish. */
+export function assertNotSwitching(replica: ReplicaState, isFinishingWrites: boolean): void {
+  if (!replica.may("accept-writes") && !isFinishingWrites) throw switchingError(replica.is("left-behind"));
+}
+
+function switchingError(isLeftBehind: boolean): AppError {
   if (isLeftBehind) {
     return new AppError("not-ready", "the cluster was restored, but this agent has not switched to the restored data", {
       hint: "Write at another agent. `patina status` shows why this one has not switched.",

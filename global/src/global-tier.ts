@@ -12,7 +12,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
 import { defaultRouterConfig } from "@patina/placement";
 import { MemoryIndex, type RouterMap } from "@patina/router";
-import { CleanupStack, systemNow } from "@patina/system";
+import { CleanupStack, monotonicMs, systemNow } from "@patina/system";
 import { addViewMetrics, RouterMetrics } from "@patina/telemetry";
 import { Watches } from "@patina/view-io";
 import type { GlobalConfig } from "./config.ts";
@@ -33,6 +33,14 @@ import * as features from "./features.ts";
 /** How long a router waits for its index before it serves. Apps that it has yet to load are then unknown. */
 const FIRST_LOAD_WAIT_MS = 1000;
 
+/** What a router leaves for the next one in its process, which serves restored data. */
+export interface Handover {
+  /** By region, the agent that was responding. Undefined until a router has stopped. */
+  primaries?: ReadonlyMap<string, string>;
+  /** All regions of the fleet, which the restored index may lack. Undefined if the router could not be sure of them. */
+  regions?: readonly string[] | undefined;
+}
+
 export class GlobalTier {
   readonly #closing = new CleanupStack();
   /** The loader of the in-memory index, which is kept here so that a failed start can cancel a running load. */
@@ -44,10 +52,10 @@ export class GlobalTier {
    * Starts the router, and takes over responsibility for stopping the daemon. If the start fails, for example with
    * `config-invalid` or `port-in-use`, the daemon is stopped before the error is thrown.
    */
-  static async start(daemon: Daemon, config: GlobalConfig): Promise<GlobalTier> {
+  static async start(daemon: Daemon, config: GlobalConfig, handover: Handover = {}): Promise<GlobalTier> {
     const tier = new GlobalTier();
     try {
-      await tier.#start(daemon, config);
+      await tier.#start(daemon, config, handover);
       return tier;
     } catch (thrown) {
       tier.#indexLoader?.close(); // A running load of the index must stop before the daemon closes the database.
@@ -60,13 +68,14 @@ export class GlobalTier {
     await this.#closing.closeAll();
   }
 
-  async #start(daemon: Daemon, config: GlobalConfig): Promise<void> {
+  async #start(daemon: Daemon, config: GlobalConfig, handover: Handover): Promise<void> {
     const index = this.#openIndex(daemon, config);
     const publisherAuth = await openPublisherAuth(daemon, config);
     this.#closing.add(() => publisherAuth.close());
     const components = { ...index, daemon, publisherAuth };
     watchSkippedItems(components);
-    const lookups = this.#startLookups(components, config);
+    const map = indexForLookups(components, handover);
+    const lookups = this.#startLookups(components, config, map);
 
     // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
     // that the watchdog does not find the main thread blocked. The rejection can be ignored, because `IndexLoader`
@@ -82,6 +91,12 @@ export class GlobalTier {
     // The stack closes in reverse order: first a running load, then the daemon, and then the components that it uses.
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => indexLoader.close());
+    this.#closing.add(() => {
+      const { complete, hasAllRegions, regions } = map();
+      const isSure = (complete || hasAllRegions === true) && !daemon.replica.is("left-behind");
+      handover.regions = isSure ? [...regions.keys()] : undefined;
+      handover.primaries = lookups.routerDriver.router.links.workingPrimaries;
+    });
     const stopRecordingName = recordOwnName(daemon);
     this.#closing.add(stopRecordingName);
     // Regions that ran before the fleet had routers do not know the routers' addresses yet.
@@ -110,7 +125,7 @@ export class GlobalTier {
   }
 
   /** Starts `routerDriver`, which fetches and caches apps' instances, and `watches`, which streams them to clients. */
-  #startLookups(components: Components, config: GlobalConfig): Lookups {
+  #startLookups(components: Components, config: GlobalConfig, map: () => RouterMap): Lookups {
     const { daemon, memoryIndex, publisherAuth, files, repairRequests, metrics } = components;
     const { keep: keepSeconds, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const endpointRules = { addressColumn, only, spills };
@@ -120,7 +135,7 @@ export class GlobalTier {
       watchers: () => watches.watchers,
     });
     const routerDriver: RouterDriver = new RouterDriver({
-      map: () => indexForLookup(components),
+      map,
       switches: () => files.switches,
       isLocal: (app) => daemon.database.orders.localApps?.has(app) === true,
       onWrongRow: (wrongRow) => repairRequests.reportWrongRow(wrongRow),
@@ -193,10 +208,16 @@ function watchSkippedItems({ daemon, memoryIndex, publisherAuth, files }: Compon
   });
 }
 
-/** Returns the in-memory index, together with flags that say whether it is complete and up to date. */
-function indexForLookup({ daemon, memoryIndex, indexLoader, publisherAuth }: Components): RouterMap {
-  const { fib, regions } = memoryIndex; // `fib` maps each app to its regions. `regions` has the last heartbeats.
-  const isStale = !daemon.replica.may("trust-heartbeats");
-  const complete = daemon.replica.may("report-empty") && indexLoader.isLoaded;
-  return { fib, regions, complete, expected: publisherAuth.regions, isStale };
+/** The result returns the in-memory index, together with flags that say whether it is complete and up to date. */
+function indexForLookups(components: Components, { primaries, regions: earlierRegions }: Handover): () => RouterMap {
+  const { daemon, memoryIndex, indexLoader, publisherAuth } = components;
+  const switched = primaries && { atMs: monotonicMs(), primaries };
+  return () => {
+    const { fib, regions } = memoryIndex; // `fib` maps each app to its regions. `regions` has the last heartbeats.
+    const isStale = !daemon.replica.may("trust-heartbeats");
+    const complete = daemon.replica.may("report-empty") && indexLoader.isLoaded;
+    const isOnlySettling = !complete && indexLoader.isLoaded && !daemon.replica.is("behind");
+    const hasAllRegions = isOnlySettling && earlierRegions?.every((it) => regions.has(it)) === true;
+    return { fib, regions, complete, hasAllRegions, expected: publisherAuth.regions, isStale, switched };
+  };
 }

@@ -7,7 +7,7 @@ import { checkFeatureFiles, Daemon, loadConfig, readSchema, releaseVersion, runP
 import { INDEX_TABLES } from "@patina/router";
 import { globalConfigSchema } from "./config.ts";
 import * as features from "./features.ts";
-import { GlobalTier } from "./global-tier.ts";
+import { GlobalTier, type Handover } from "./global-tier.ts";
 import { SCHEMA_FILES } from "./tier.ts";
 
 await runProgram({
@@ -23,9 +23,10 @@ await runProgram({
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const checkFiles = async () => checkFeatureFiles(Object.values(features), config);
     const options = { config, checkFiles, tier, version: releaseVersion(), notifySocket };
+    const handover: Handover = {};
     return {
       nodeDir: config.node_dir,
-      start: async (hosting) => GlobalTier.start(await Daemon.start({ ...options, ...hosting }), config),
+      start: async (hosting) => GlobalTier.start(await Daemon.start({ ...options, ...hosting }), config, handover),
     };
   },
 });

@@ -31,6 +31,8 @@ export interface RouterView {
   readonly regions: ReadonlyMap<string, RegionState>;
   /** True after the first synchronization with the other routers. Until then, `fib` may lack any app. */
   readonly complete: boolean;
+  /** True if `regions` has every region of the fleet, although the index may not be `complete`. */
+  readonly hasAllRegions?: boolean;
   /** The regions that may publish to the index. An expected region that has never sent a heartbeat is missing. */
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */

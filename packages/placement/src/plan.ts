@@ -35,14 +35,18 @@ export function planResolve(
   const { firstRound, secondRound } = chooseRounds(view, app, { listed, probes }, options, config);
 
   const hasFirstRound = firstRound.asks.length > 0; // An empty first round is replaced by the second round.
+  const asks = hasFirstRound ? firstRound.asks : secondRound.asks;
+  // A lookup that asks every region does not depend on the routes that the index may lack.
+  const asksAll = (): boolean => [...view.regions.keys()].every((it) => asks.some(({ region }) => region === it));
+  const isExhaustive = view.complete || (view.hasAllRegions === true && asksAll());
   const mustBypassCache = options.requireLive === true || options.wait !== undefined;
   return {
     app,
     regions: options.regions,
-    asks: hasFirstRound ? firstRound.asks : secondRound.asks,
+    asks,
     fallback: hasFirstRound ? secondRound.asks : [],
     ...describeOmittedRegions(view, { withApp, wanted, firstRound, secondRound }),
-    complete: view.complete && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
+    complete: isExhaustive && view.regions.size > 0, // A map that knows no region cannot prove that an app is absent.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
     keptMaxMs: mustBypassCache ? 0 : (options.maxAgeMs ?? 0),

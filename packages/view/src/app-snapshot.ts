@@ -18,6 +18,8 @@ export interface SnapshotData {
   readonly placement: Omit<Placement, "endpoints">;
   /** True while the agent is waiting for a region or a router (a global index server) to send the app's first state. */
   readonly isPending: boolean;
+  /** True if the result is unknown, but a region or a router that is switching to restored data is about to tell. */
+  readonly isUnsettled?: boolean;
   /** True if the app may run in further regions that this agent does not know about. */
   readonly hasPartialMap: boolean;
   /** True if a lookup need not wait for such regions: a router has ruled them out earlier, or there are no routers. */
@@ -35,8 +37,9 @@ export interface SnapshotData {
 
 export class AppSnapshot implements SnapshotData {
   placement: SnapshotData["placement"];
-  /** If this is true, callers should wait for a complete snapshot with `View.whenLoaded`. */
+  /** If this or `isUnsettled` is true, callers should wait for a complete snapshot with `View.whenLoaded`. */
   readonly isPending: boolean;
+  readonly isUnsettled: boolean;
   readonly hasPartialMap: boolean;
   readonly expectsNoOtherRegion: boolean | undefined;
   readonly names: Spellings | undefined;
@@ -54,6 +57,7 @@ export class AppSnapshot implements SnapshotData {
     this.#rules = rules;
     this.placement = data.placement;
     this.isPending = data.isPending;
+    this.isUnsettled = data.isUnsettled === true;
     this.hasPartialMap = data.hasPartialMap;
     this.expectsNoOtherRegion = data.expectsNoOtherRegion;
     this.names = data.names;
@@ -139,7 +143,8 @@ export class AppSnapshot implements SnapshotData {
 function statusFingerprint(data: SnapshotData): string {
   const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = data;
   const { complete, result } = data.placement;
-  return JSON.stringify([complete, result, isPending, hasPartialMap, expectsNoOtherRegion, names, String(expiresAtMs)]);
+  const flags = [complete, isPending, data.isUnsettled === true, hasPartialMap, expectsNoOtherRegion];
+  return JSON.stringify([result, flags, names, String(expiresAtMs)]);
 }
 
 /** The view's cache entry that holds a snapshot. */

@@ -125,6 +125,8 @@ export interface ViewConfig {
   readonly firstReplyMs: number;
   /** How long the first lookups of a worker that has missed a restore wait for a lender, before they use its replica. */
   readonly firstLenderMs: number;
+  /** For this long after an agent has begun a switch to restored data, lookups wait for apps that it leaves unknown. */
+  readonly switchWaitMs: number;
   /** The most requests that may wait for a region at once. Further requests are rejected with `too-many`. */
   readonly waitingMax: number;
   /** The most machines of one app in one region. Started machines are kept first. */
@@ -149,6 +151,7 @@ export const defaultViewConfig: ViewConfig = {
   unknownIdleMs: 60_000,
   firstReplyMs: 1500,
   firstLenderMs: 3000,
+  switchWaitMs: 4000,
   waitingMax: 4096,
   appMachinesMax: 10_000,
   borrowAfterMs: 7000,

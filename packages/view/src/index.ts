@@ -60,3 +60,4 @@ export { snapshotAgeFunction } from "./sources/snapshot-age.ts";
 export { withLocalCorrections } from "./worker/amend.ts";
 export { borrowedAgeMs } from "./worker/borrowed-region.ts";
 export type { Handover } from "./worker/handover.ts";
+export { tellsNothing, unsettledIfUnknown } from "./sources/unsettled.ts";

@@ -72,10 +72,10 @@ export class View {
     return snapshot;
   }
 
-  /** Waits until the app's snapshot is no longer pending, and passes it to `done`. May call `done` synchronously. */
+  /** Passes the app's snapshot to `done` once it is neither pending nor unsettled, which may be synchronously. */
   whenLoaded(app: string, done: (snapshot: AppSnapshot) => void, need: DetailLevel = "rows"): void {
     const first = this.poll(app, need);
-    if (!first.isPending) return done(first);
+    if (!first.isPending && !first.isUnsettled) return done(first);
     const watchedNeed = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
     waitWhilePending(first, {
       clock: this.#options.clock,

@@ -14,7 +14,7 @@ interface WaitingRequest {
   readonly readApp: () => AppSnapshot;
   /** Whether the agent has stopped. It has disconnected the client, and its database may be closed. */
   readonly isClosed: () => boolean;
-  /** Receives the first snapshot that is not pending. */
+  /** Receives the first snapshot that is neither pending nor unsettled. */
   readonly done: (snapshot: AppSnapshot) => void;
 }
 
@@ -37,7 +37,7 @@ export function waitWhilePending(first: AppSnapshot, request: WaitingRequest): v
   function check(): void {
     if (isClosed()) return;
     const snapshot = readApp();
-    if (snapshot.isPending) return checkAtExpiry(snapshot);
+    if (snapshot.isPending || snapshot.isUnsettled) return checkAtExpiry(snapshot);
     releaseSlot();
     stopWatching();
     done(snapshot);

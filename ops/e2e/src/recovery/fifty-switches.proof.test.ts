@@ -23,8 +23,6 @@ import type { Usage } from "../testing/usage-probe.ts";
 
 const SWITCHES = Number(process.env["PATINA_SWITCHES"] ?? 50);
 const PROBE = new URL("../testing/usage-probe.ts", import.meta.url);
-/** A worker denies no name while it reaches no router, and all routers switch together. */
-const WITHOUT_ROUTERS = /of global: iad-1, \d+ × DNS for an absent name: queryA ESERVFAIL/;
 const GOOD = "127.0.99.1";
 const BAD = "127.0.99.9";
 /** By how much the least usage of the last fifth may exceed that of the second. The first fills caches. */
@@ -141,7 +139,7 @@ test(
         await untilAllList(host === router);
         const failed = takeFailures().map((it) => `rollback ${round} of ${host.cluster}: ${it}`);
         process.stdout.write(failed.map((it) => `${it}\n`).join(""));
-        failures.push(...failed.filter((it) => !WITHOUT_ROUTERS.test(it)));
+        failures.push(...failed);
       }
       for (const [at, host] of hosts.entries()) samples[at]?.push(await usageOf(host));
     }

@@ -44,7 +44,7 @@ const INHERITED_MS_MAX = 15_000;
 const RECONNECT_MS = 2000;
 const UNSETTLED_RETRY_MS = 50;
 
-/** Names the app whose data has to arrive before a name can be resolved, unless the whole agent is `unsettled`. */
+/** Names the app whose data has to arrive before a name can be resolved, unless a switch leaves it `unsettled`. */
 type Pending = Extract<Meaning, { kind: "pending" }> | { readonly kind: "unsettled" };
 
 export class NamePublisher {
@@ -180,7 +180,8 @@ export class NamePublisher {
     const isUnknown = meaning.kind === "unknown" && meaning.reason === undefined;
     const mayKeep = before?.isInherited === true && this.#options.nowMs() - this.#switchedMs < INHERITED_MS_MAX;
     const kept = isUnknown && mayKeep ? before : undefined;
-    if (isUnknown && kept === undefined && this.#isUnsettled()) return { kind: "unsettled" };
+    const isUnsettled = this.#isUnsettled() || dependencies.some((it) => it.isUnsettled);
+    if (isUnknown && kept === undefined && isUnsettled) return { kind: "unsettled" };
     const sent = kept === undefined ? JSON.stringify(forDnsThread(meaning, question, dependencies)) : undefined;
     const hasRecords = meaning.kind === "exists" && meaning.places.length > 0;
     // While routers are down, `web` may be unknown although `Web` is known. A lower-case key would apply the result

@@ -13,12 +13,20 @@ import { RegionLocations } from "./region-locations.ts";
 import { type Unheard, UnheardRegions } from "./unheard-regions.ts";
 
 /** The index in memory: each app's regions (`fib`), each region's last heartbeat, and whether all of it is loaded. */
-export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
+export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "hasAllRegions" | "expected"> {
+  /** Set if this router has reopened its database for a restore. */
+  readonly switched?: Switched | undefined;
   /**
    * True if this router's copy of the index may lack changes. Each region publishes to only one router, so this happens
    * when another router's changes are overdue. It also happens when this router cannot store changes.
    */
   readonly isStale?: boolean;
+}
+
+export interface Switched {
+  readonly atMs: number;
+  /** By region, the agent that was responding before the switch. A region that was unreachable is not awaited. */
+  readonly primaries: ReadonlyMap<string, string>;
 }
 
 export interface RegionLinksOptions extends RegionLinkOptions {
@@ -83,6 +91,17 @@ export class RegionLinks {
     return this.#locations.get(this.#options.map().regions);
   }
 
+  get switchedMs(): number | undefined {
+    return this.#options.map().switched?.atMs;
+  }
+
+  get workingPrimaries(): Switched["primaries"] {
+    const primaries = new Map<string, string>();
+    for (const [region, { link }] of this.#linked)
+      if (link.failure === undefined && link.peers.primary !== undefined) primaries.set(region, link.peers.primary.api);
+    return primaries;
+  }
+
   routesOf(app: string): ReturnType<RouterView["fib"]["lookup"]> {
     return this.#options.map().fib.lookup(app);
   }
@@ -142,7 +161,12 @@ export class RegionLinks {
 
     // If the index may lack some of fra's apps, lookups also ask fra, unless an operator has switched that off.
     // `reliability` collects every input of that decision. If any input has changed, cached lookups may be outdated.
-    const reliability = [index.complete, switchedOff().features.join(), JSON.stringify(this.unheard)];
+    const reliability = [
+      index.complete,
+      index.hasAllRegions,
+      switchedOff().features.join(),
+      JSON.stringify(this.unheard),
+    ];
     for (const region of regions) {
       const { grade: heartbeatGrade } = gradeOf(index.regions.get(region), now, this.#options.config);
       const linked = this.#linked.get(region) ?? this.#openLink(region);
@@ -173,6 +197,9 @@ export class RegionLinks {
 
   #openLink(region: string): Linked {
     const link = this.createLink(region);
+    const { switched } = this.#options.map();
+    const formerPrimary = switched?.primaries.get(region);
+    if (switched !== undefined && formerPrimary !== undefined) link.noteInterruption(formerPrimary, switched.atMs);
     link.mirror.onChanged((app) => this.#notify(app));
     link.onStatusChange(() => this.#invalidateApps(link));
     const linked = { link, heartbeatWatch: new HeartbeatWatch(link, () => this.#invalidateApps(link)) };

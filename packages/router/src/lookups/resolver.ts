@@ -17,7 +17,7 @@ import {
   type PlannedRequest,
   type ResolveOptions,
 } from "@patina/placement";
-import type { AppSnapshot, AskResult, RegionPart, View } from "@patina/view";
+import { type AppSnapshot, type AskResult, type RegionPart, tellsNothing, type View } from "@patina/view";
 import { cachedReport, Lookup, type LookupOptions, outcomeOf, type Report } from "./lookup.ts";
 import type { RouterSource } from "./router-source.ts";
 
@@ -45,6 +45,8 @@ interface Request {
   readonly earlier: Resolved | undefined;
   /** The regions' responses to this request so far. */
   readonly reports: Map<string, Report>;
+  /** It has already waited for a switch to restored data. */
+  readonly isRepeated?: true;
 }
 
 export interface ResolverOptions extends LookupOptions {
@@ -112,6 +114,9 @@ export class Resolver {
       releaseSlot?.();
       const caller = { near: options.near, places: view.regions };
       const placement = placementResponse(lookup.plan, lookup.finish(), earlier?.placement, caller);
+      const mayWait = tellsNothing(placement) && request.isRepeated !== true;
+      if (mayWait && view.subscribeIfPossible(app)?.isUnsettled === true)
+        return view.whenLoaded(app, () => this.#lookUp({ ...request, reports: new Map(), isRepeated: true }));
       const isReusable = isPlanValid !== undefined && placement.result === "found";
       done({ placement, ...(isReusable && this.#waysToReuse(lookup, { reports, isPlanValid })) });
     };

@@ -86,6 +86,7 @@ export class RouterFeed implements FeedSource {
     const {
       placement,
       isPending,
+      isUnsettled,
       hasPartialMap,
       names,
       madeMs: cachedAtMs,
@@ -95,6 +96,8 @@ export class RouterFeed implements FeedSource {
 
     // Leave out the worker's own region. The other regions' data has aged in the cache, so add that time to its age.
     const isOtherRegion = ({ region }: { readonly region: string }): boolean => region !== format.without;
+    const missing = placement.missing.filter(isOtherRegion);
+    if (isUnsettled && (hasPartialMap || missing.length > 0)) return undefined;
     const cachedForMs = clock.monotonicMs() - cachedAtMs;
     const regions = placement.regions.filter(isOtherRegion).map((region) => withAddedAge(region, cachedForMs));
     // `blind` tells the worker that the app may run in further regions. `names` has other spellings of its name.
@@ -103,7 +106,7 @@ export class RouterFeed implements FeedSource {
       ...(names === undefined ? {} : { names }),
       ...(placement.local && { local: placement.local }),
     };
-    return { app, part: { regions, missing: placement.missing.filter(isOtherRegion), ...optionalFields } };
+    return { app, part: { regions, missing, ...optionalFields } };
   }
 
   /** Answers a worker's ping with the lag of the router's connections to the regions. */

@@ -20,6 +20,7 @@ import {
   rowsAwaitedUntilMs,
   snapshotAgeFunction,
   type SnapshotData,
+  unsettledIfUnknown,
   type ViewConfig,
   type ViewSource,
 } from "@patina/view";
@@ -95,7 +96,7 @@ export class RouterSource implements ViewSource {
     const regions = lookup.asked.map(({ region }) => region);
     this.#subscriptions.subscribeOnlyIn(app, regions);
     const placement = lookup.finish();
-    return {
+    const data = {
       placement,
       isPending: lookup.isPending,
       hasPartialMap: !plan.complete,
@@ -103,6 +104,14 @@ export class RouterSource implements ViewSource {
       expiresAtMs: Math.min(expiresAtMs, lookup.expiresAtMs),
       ageMs: snapshotAgeFunction(placement.regions, clock.monotonicMs(), linkAges),
     };
+    return unsettledIfUnknown(data, this.#switchBeganMs(plan, regions) + viewConfig.switchWaitMs, clock.monotonicMs());
+  }
+
+  /** When the last switch to restored data began that may hide the app: this router's own, or that of a region. */
+  #switchBeganMs({ app, complete }: Plan, regions: readonly string[]): number {
+    const { links } = this.#options;
+    const ownMs = complete ? undefined : links.switchedMs;
+    return Math.max(ownMs ?? -Infinity, ...regions.map((it) => links.getOrOpen(it).interruptedAtMs(app)));
   }
 
   /** Adds the region's report and returns Infinity, or returns the time until which the region's state is awaited. */
@@ -134,13 +143,16 @@ export class RouterSource implements ViewSource {
 
   /** Decides from the index which regions to ask about the app. */
   plan(app: string, options: ResolveOptions, overrides: Partial<RouterConfig> = {}): Plan {
-    const { clock, config, isLocal, switches } = this.#options;
+    const { clock, config, isLocal, links, switches } = this.#options;
     // An operator can turn off two features in an emergency:
     // - `probe`: asking regions that the index does not list for the app.
     // - `kept`: answering from cached responses up to the age `keptMaxMs`.
     const { features: turnedOff } = switches();
     const mayProbeUnlistedRegions = !turnedOff.includes("probe");
-    const probeLimit = mayProbeUnlistedRegions ? {} : { probesMax: 0 };
+    // A restored index has only old heartbeats, so any region may have the app until each has sent a new one.
+    const isRestored = clock.monotonicMs() - (links.switchedMs ?? -Infinity) < config.freshMs;
+    const probesMax = isRestored ? Math.max(config.probesMax, config.candidatesMax) : config.probesMax;
+    const probeLimit = { probesMax: mayProbeUnlistedRegions ? probesMax : 0 };
     const index = { ...this.#index, foundIn: (name: string) => this.#searches.foundIn(name) };
     const forAnyApp = planResolve(index, app, options, clock.now(), { ...config, ...probeLimit, ...overrides });
     const plan = isLocal?.(app) === true ? { ...forAnyApp, isLocal: true } : forAnyApp;

@@ -8,6 +8,7 @@
 import type { Contact } from "@patina/endpoints";
 import type { Cancel } from "../clock.ts";
 import type { Answer, LinkReply, LinkRequest } from "../wire/messages.ts";
+import { Interruption } from "./interruption.ts";
 import { Mirror, type MirrorEntry, type SavedEntry } from "./mirror.ts";
 import { NewerCache } from "./newer-cache.ts";
 import type { LinkOptions } from "./options.ts";
@@ -28,6 +29,7 @@ export class Link<Part> {
   readonly #rounds: Rounds<Part>;
   readonly #outages: Outages<Part>;
   readonly #newerCache: NewerCache<Part>;
+  readonly #interruption = new Interruption();
   readonly #listeners = new Set<() => void>();
   /**
    * A primary that was replaced because it stopped responding. It may only have paused, so it stays connected until the
@@ -52,7 +54,7 @@ export class Link<Part> {
     this.#peers = new Peers(options, {
       onReply: (peer, reply) => this.#onReply(peer, reply),
       onActivity: (peer) => (peer.heardMs = options.clock.monotonicMs()),
-      onClosed: (peer, reason) => this.#failPeer(peer, reason),
+      onClosed: (peer, reason) => this.#onClosed(peer, reason),
     });
     this.#rounds = new Rounds(options, this.#peers, this.mirror, (round) => this.#onRoundExhausted(round));
     this.#outages = new Outages(options, this.#peers);
@@ -208,6 +210,16 @@ export class Link<Part> {
   whyStale({ failure, staleSinceMs }: Readonly<MirrorEntry<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
     return this.failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
+  }
+
+  /** Records that this agent's own switch to restored data has closed a working connection to `api`. */
+  noteInterruption(api: string, sinceMs: number): void {
+    this.#interruption.begin(api, sinceMs);
+  }
+
+  /** When the connection to the primary closed, if a switch to restored data may be the cause, and the app is owed. */
+  interruptedAtMs(app: string): number {
+    return this.#interruption.sinceMsFor(this.mirror.get(app), this.#outages.current !== undefined);
   }
 
   // 3. Pings. Each response confirms that the mirror is current, and a missing response reveals a failed agent.
@@ -383,6 +395,14 @@ export class Link<Part> {
     if (this.#peers.primary !== undefined) this.mirror.detach();
     this.#peers.primary = peer;
     if (peer !== undefined) this.mirror.attach((request) => peer.send(request));
+  }
+
+  #onClosed(peer: Peer<Part>, reason: string): void {
+    const isInterruption = peer === this.#peers.primary && this.#outages.current === undefined;
+    if (isInterruption) this.#interruption.begin(peer.api, this.#options.clock.monotonicMs());
+    const hasStopped = !isInterruption && this.#interruption.endIfAt(peer.api);
+    this.#failPeer(peer, reason);
+    if (hasStopped) this.#notifyStatusChange();
   }
 
   /** Disconnects a peer, and retries its requests at other peers. */

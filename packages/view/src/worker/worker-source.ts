@@ -13,6 +13,7 @@ import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../ap
 import type { ViewConfig } from "../config.ts";
 import type { Link } from "../link/link.ts";
 import type { MirrorEntry } from "../link/mirror.ts";
+import { unsettledIfUnknown } from "../sources/unsettled.ts";
 import type { FleetPart, KnownPlace } from "../wire/messages.ts";
 import { type Columns, columnsOf } from "../wire/parts.ts";
 import { BorrowedRegion } from "./borrowed-region.ts";
@@ -98,7 +99,9 @@ export class WorkerSource implements ViewSource {
     const local = this.ownRegionState(app, need);
     // `names` lists apps whose names differ only in case, for lookups that ignore it.
     const found = { app, local, others, remoteSpellings: fromRouter?.part?.names, isLocal: this.isLocal(app) };
-    return workerSnapshot(found, { replica, outage: this.#outage, locations: this.regions }, nowMs);
+    const data = workerSnapshot(found, { replica, outage: this.#outage, locations: this.regions }, nowMs);
+    if (!needsOtherRegions) return data;
+    return unsettledIfUnknown(data, this.link.interruptedAtMs(app) + this.#options.viewConfig.switchWaitMs, nowMs);
   }
 
   #otherRegions(

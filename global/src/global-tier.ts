@@ -75,6 +75,7 @@ export class GlobalTier {
     const components = { ...index, daemon, publisherAuth };
     watchSkippedItems(components);
     const map = indexForLookups(components, handover);
+    daemon.access.signOutgoingRequests(); // The links connect to each region as soon as the index has loaded it.
     const lookups = this.#startLookups(components, config, map);
 
     // Load the index now, and again whenever an operator changes a switch. A load runs in the background, in steps, so
@@ -85,6 +86,7 @@ export class GlobalTier {
     files.onSwitched(() => indexLoader.reload());
     // After a restore, all routers reopen together, so their clients have no other router whose index is loaded.
     await Promise.race([firstLoad, delay(FIRST_LOAD_WAIT_MS, undefined, { ref: false })]);
+    lookups.routerDriver.router.links.reconcile(); // The regions can then respond while the features start.
 
     const { context, serveOptions } = buildApi(components, lookups);
     await daemon.serve(context, Object.values(features), serveOptions);

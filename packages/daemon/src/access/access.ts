@@ -86,7 +86,7 @@ export class Access implements AccessPort {
   /** Resolves with `signOutgoingRequests`. An earlier request would trust no agent's certificate. */
   readonly canCallAgents = new Promise<void>((resolve) => (this.#noteSigning = resolve));
   /** Undoes `signOutgoingRequests`. */
-  #releaseIdentity = (): void => undefined;
+  #releaseIdentity: Stop | undefined;
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
     this.#parts = parts;
@@ -197,7 +197,7 @@ export class Access implements AccessPort {
   signOutgoingRequests(): void {
     const { security } = this.#parts;
     this.#noteSigning();
-    if (security === undefined) return;
+    if (security === undefined || this.#releaseIdentity !== undefined) return;
     const otherClustersCas = (): string => this.#otherClustersCas.pemBundle;
     const isRevoked = (id: string): boolean => this.revocations.has(id);
     this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, otherClustersCas, isRevoked));
@@ -207,7 +207,7 @@ export class Access implements AccessPort {
   }
 
   close(): void {
-    this.#releaseIdentity();
+    this.#releaseIdentity?.();
     this.#otherClustersCas.close();
     for (const stop of this.#stops) stop();
   }

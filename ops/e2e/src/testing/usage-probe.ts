@@ -1,7 +1,7 @@
 /** Is preloaded into an agent. On SIGUSR2, it collects the garbage, and logs what the process still holds. */
 import { createHook } from "node:async_hooks";
 import { readdirSync, readFileSync } from "node:fs";
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { isMainThread, type Worker } from "node:worker_threads";
 
@@ -19,7 +19,10 @@ function usage() {
   return {
     // Each agent has a membership thread, so an agent that is still in memory shows here.
     threadObjects: threadObjects.filter((it) => it.deref() !== undefined).length,
-    heapBytes: getHeapStatistics().used_heap_size,
+    // Code that runs once in each switch is compiled bit by bit over many switches, so its spaces do not count.
+    heapBytes: getHeapSpaceStatistics()
+      .filter(({ space_name: name }) => !/code|trusted/.test(name))
+      .reduce((sum, { space_used_size: bytes }) => sum + bytes, 0),
     residentBytes: process.memoryUsage.rss(),
     threads: threads.length,
     children: threads.flatMap((id) => readFileSync(`/proc/self/task/${id}/children`, "utf8").match(/\d+/g) ?? [])

@@ -34,7 +34,7 @@ import {
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.ts";
 import type { DaemonConfig } from "../config/config.ts";
-import { switchingError } from "../switch/restore-view.ts";
+import { assertNotSwitching } from "../switch/restore-view.ts";
 import { AuthoritiesWatch } from "./authorities-watch.ts";
 import { ExpiryWatch } from "./expiry-watch.ts";
 import { JoinTokens } from "./join-tokens.ts";
@@ -62,6 +62,7 @@ export interface AccessParts {
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
     | undefined;
+  readonly isFinishingWrites: () => boolean;
   readonly metrics: AgentMetrics;
   readonly log: Logger;
 }
@@ -85,7 +86,7 @@ export class Access implements AccessPort {
   /** Resolves with `signOutgoingRequests`. An earlier request would trust no agent's certificate. */
   readonly canCallAgents = new Promise<void>((resolve) => (this.#noteSigning = resolve));
   /** Undoes `signOutgoingRequests`. */
-  #releaseIdentity = (): void => undefined;
+  #releaseIdentity: Stop | undefined;
 
   private constructor(parts: AccessParts, authorities: AuthoritiesWatch) {
     this.#parts = parts;
@@ -104,7 +105,7 @@ export class Access implements AccessPort {
     };
 
     const commit = async (rows: readonly RowWrite[]): Promise<void> => {
-      if (!driver.replica.may("accept-writes")) throw switchingError(driver.replica.is("left-behind"));
+      assertNotSwitching(driver.replica, parts.isFinishingWrites());
       return this.#commit(rows);
     };
     const tokenTable = { database: driver.database, rules, commit };
@@ -196,7 +197,7 @@ export class Access implements AccessPort {
   signOutgoingRequests(): void {
     const { security } = this.#parts;
     this.#noteSigning();
-    if (security === undefined) return;
+    if (security === undefined || this.#releaseIdentity !== undefined) return;
     const otherClustersCas = (): string => this.#otherClustersCas.pemBundle;
     const isRevoked = (id: string): boolean => this.revocations.has(id);
     this.#releaseIdentity = useIdentity(new MemberIdentity(() => security.credentials, otherClustersCas, isRevoked));
@@ -206,7 +207,7 @@ export class Access implements AccessPort {
   }
 
   close(): void {
-    this.#releaseIdentity();
+    this.#releaseIdentity?.();
     this.#otherClustersCas.close();
     for (const stop of this.#stops) stop();
   }

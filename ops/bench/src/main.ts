@@ -24,6 +24,7 @@ import { viewMemorySuite } from "./suites/resolve/memory.ts";
 import { resolveSuite } from "./suites/resolve/suite.ts";
 import { registrarSuite } from "./suites/registrar.ts";
 import { restoreSuite } from "./suites/restore.ts";
+import { ROLLBACK_CASE_NAMES, rollbackSuite } from "./suites/rollback/suite.ts";
 import { scaleParts, scaleSuite } from "./suites/scale/suite.ts";
 import { acrossTiers } from "./suites/across-tiers.ts";
 import { largeMapSuite } from "./suites/large-map.ts";
@@ -54,6 +55,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["beside-release-latency", latencyBesideSuite],
   ["local-apps", localAppsSuite],
   ["restore", restoreSuite],
+  ["rollback", rollbackSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
   ["failover", failoverSuite],
@@ -81,6 +83,7 @@ const ONLY_WHEN_NAMED = [
   "beside-release-latency",
   "local-apps",
   "restore",
+  "rollback",
   "merge",
   "tools",
   "drain",
@@ -93,13 +96,19 @@ const ONLY_WHEN_NAMED = [
   "scale",
   ...scaleParts.keys(),
 ];
+/** The suites that `--only` can narrow. */
+const CASE_NAMES: ReadonlyMap<string, readonly string[]> = new Map([
+  ["dns", DNS_CASE_NAMES],
+  ["rollback", ROLLBACK_CASE_NAMES],
+]);
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [--only CASE,…] [-o table|json]
 
   SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
-  --beside  the commit that beside-release, busy, dns and local-apps compare with; by default the last release, ${LAST_RELEASE}
+  --beside  the commit that beside-release, busy, dns, local-apps and rollback compare with; by default the last release, ${LAST_RELEASE}
   --only    some cases of dns: ${DNS_CASE_NAMES.join(", ")}
+            or of rollback, as in 100k,healthy,today: ${ROLLBACK_CASE_NAMES.join(", ")}
   -o json   a line of JSON for each figure
 
 Every figure is a median over rounds, beside its peer measured in the same rounds; a ratio says how many times as good
@@ -132,15 +141,22 @@ function parseOrder(args: readonly string[]): Order {
   if (unknown !== undefined) throw new Error(`there is no suite ${unknown}`);
   if (values.output !== "table" && values.output !== "json") throw new Error(`there is no output ${values.output}`);
   const only = values.only?.split(",");
-  if (only !== undefined && !positionals.includes("dns")) throw new Error("--only applies to the suite dns");
-  const unknownCase = only?.find((name) => !DNS_CASE_NAMES.includes(name));
-  if (unknownCase !== undefined) throw new Error(`dns has no case ${unknownCase}`);
+  if (only !== undefined) assertCasesExist(only, positionals);
   const beside = values.beside === undefined ? LAST_RELEASE : commitNamed(values.beside);
   const suites =
     positionals.length > 0
       ? [...new Set(positionals)]
       : [...SUITES.keys()].filter((name) => !ONLY_WHEN_NAMED.includes(name));
   return { suites, isQuick: values.quick, beside, only, isJson: values.output === "json", isHelp: values.help };
+}
+
+function assertCasesExist(only: readonly string[], suites: readonly string[]): void {
+  const narrowed = [...CASE_NAMES].filter(([suite]) => suites.includes(suite));
+  if (narrowed.length === 0) throw new Error(`--only applies to the suites ${[...CASE_NAMES.keys()].join(" and ")}`);
+  for (const [suite, names] of narrowed) {
+    const unknown = only.find((name) => !names.includes(name));
+    if (unknown !== undefined) throw new Error(`${suite} has no case ${unknown}`);
+  }
 }
 
 async function run({ suites, isQuick, beside, only, isJson }: Order): Promise<void> {

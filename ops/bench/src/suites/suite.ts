@@ -8,9 +8,9 @@ export interface SuiteOptions {
   /** An empty directory on the disk to be measured. The caller removes it. */
   readonly dir: string;
   readonly rng: Rng;
-  /** The commit whose programs `beside-release`, `busy` and `dns` run beside today's. */
+  /** The commit whose programs `beside-release`, `busy`, `dns` and `rollback` run beside today's. */
   readonly beside: string;
-  /** The cases of `dns` to run. Undefined for all of them. */
+  /** The cases of `dns` or `rollback` to run. Undefined for all of them. */
   readonly only?: readonly string[] | undefined;
 }
 

@@ -2,19 +2,20 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { messageOf } from "@patina/base";
-import { type Fleet, type Host, until } from "@patina/testkit";
+import { type Fleet, type Host, succeeds, until } from "@patina/testkit";
 import { NEAR } from "../single-faults/cases.ts";
 import { sharedMs } from "../single-faults/host/order.ts";
 import type { Stage } from "../single-faults/stage.ts";
-import { AgentWatch } from "./agent-watch.ts";
-import type { Attempt, Series } from "./attempts.ts";
+import { sample } from "./agent-watch.ts";
+import { type Attempt, type Series, SWITCHED_WITHIN_MS } from "./attempts.ts";
 import { type Clients, WRITTEN_APP, writtenId } from "./clients.ts";
-import { BAD_PORT, pauseOf, type Run } from "./judge.ts";
-import { problemsOfRestarts } from "./trouble-judge.ts";
+import { BAD_PORT, type Run } from "./judge.ts";
 import type { TroubledRegion } from "./troubles.ts";
 
-/** Covers an agent's pause between two attempts, and the turns of a whole line. */
+/** Covers an agent's longest pause between two attempts. */
 const FOLLOW_WITHIN_MS = 180_000;
+/** Agents save the reverted rows after their switch. */
+const SALVAGED_WITHIN_MS = 60_000;
 
 interface Played {
   readonly run: Run;
@@ -30,14 +31,12 @@ export async function faultsAfter(stage: Stage, { run, clients, rows, region }: 
   const stuck = deploying.filter(({ name }) => (traffic.replacedMs.get(name) ?? 0) < run.commandEndedMs);
   const faults = stuck.map(({ name }) => `the deploy of ${name} has not resumed`);
   try {
-    if (region !== undefined) faults.push(...(await repair(stage, region)));
+    if (region !== undefined) await repair(stage, region);
   } catch (thrown) {
     return [...faults, `the repair has failed: ${messageOf(thrown)}`];
   }
-  for (const { name, cluster, failures } of fleet.hosts()) {
-    if (failures.length > (cluster === NEAR ? 1 : 0))
-      faults.push(`${name} has exited ${failures.length} times, last with: ${failures.at(-1)}`);
-  }
+  for (const { name, failures } of fleet.hosts())
+    if (failures.length > 0) faults.push(`${name} has exited ${failures.length} times, last with: ${failures.at(-1)}`);
   const verified = await fleet.patina("verify", "--all", "--within", "60");
   if (verified.status !== 0) faults.push(`patina verify fails:\n${verified.stdout}${verified.stderr}`);
   const left = await count(fleet.host(`${NEAR}-1`), "app GLOB 'filler-*'");
@@ -50,46 +49,40 @@ async function count({ client }: Host, condition: string): Promise<number> {
 }
 
 /** Throws unless every worker follows the restore. */
-async function repair({ say }: Stage, region: TroubledRegion): Promise<string[]> {
+async function repair({ fleet, say }: Stage, region: TroubledRegion): Promise<void> {
   const fromMs = sharedMs();
-  // Agents that have exited before the repair are already counted as a fault, and cannot line up.
-  const isLinedUp = region.healthy.length === 0 && region.line.every(({ failures }) => failures.length === 0);
-  const watch = new AgentWatch(isLinedUp ? region.line : [], false);
-  try {
-    await region.repair();
-    for (const host of region.line)
-      await until(`${host.name} follows the restore`, async () => hasFollowed(host), FOLLOW_WITHIN_MS);
-  } finally {
-    await watch.stop();
-  }
+  await region.repair();
+  for (const host of fleet.hosts(NEAR))
+    await until(`${host.name} follows the restore`, async () => hasFollowed(host), FOLLOW_WITHIN_MS);
   say(`every worker has the restored data, ${Math.round((sharedMs() - fromMs) / 1000)} s after the repair`);
-  return problemsOfRestarts(watch.samples);
 }
 
 async function hasFollowed(host: Host): Promise<boolean> {
-  const { ready, restore } = await host.readiness();
-  if (!ready || restore !== undefined) return false;
+  const { hasSwitched, readiness } = await sample(host, false);
+  if (hasSwitched !== true || readiness?.ready !== true || readiness.restore !== undefined) return false;
   return (await count(host, `address GLOB '*:${BAD_PORT}'`).catch(() => undefined)) === 0;
 }
 
-/** Every acknowledged write must be kept or salvaged. A healthy worker must keep those after its pause. */
+/** Every acknowledged write must be kept or salvaged. A healthy worker must keep those after its switch. */
 async function lostWrites({ fleet, say }: Stage, run: Run, clients: Clients): Promise<string[]> {
-  // An agent lists its salvage files only once it has written them. One that is down has nothing to add.
-  await Promise.allSettled(fleet.hosts(NEAR).map(async ({ client }) => client.request("/v1/salvage")));
-  const salvaged = salvagedIds(fleet);
   const faults: string[] = [];
   for (const writer of clients.series.filter(({ kind }) => kind === "write")) {
     const { client } = writer;
     const acknowledged = writer.attempts.filter(({ flaw }) => flaw === undefined);
     const missing = await missingOf(fleet, { ...writer, attempts: acknowledged });
-    const lost = missing.filter(({ sentMs }) => !salvaged.has(writtenId(client, sentMs))).length;
+    let lost = 0;
+    const areSalvaged = (): boolean => {
+      const salvaged = salvagedIds(fleet);
+      lost = missing.filter(({ sentMs }) => !salvaged.has(writtenId(client, sentMs))).length;
+      return lost === 0;
+    };
+    if (!(await succeeds(until("the reverted writes are salvaged", areSalvaged, SALVAGED_WITHIN_MS))))
+      faults.push(`${lost} writes that ${client} acknowledged are neither kept nor salvaged`);
     const kept = acknowledged.length - missing.length;
     say(`of the ${acknowledged.length} writes at ${client}, ${kept} are kept and ${missing.length - lost} salvaged`);
-    if (lost > 0) faults.push(`${lost} writes that ${client} acknowledged are neither kept nor salvaged`);
     if (run.trouble?.hosts.includes(client) === true) continue;
-    const resumedMs = pauseOf([writer], run).toMs;
-    const reverted = missing.filter(({ endedMs }) => endedMs >= resumedMs).length;
-    if (reverted > 0) faults.push(`${client} has lost ${reverted} writes that it acknowledged after its pause`);
+    const reverted = missing.filter(({ sentMs }) => sentMs > run.commitMs + SWITCHED_WITHIN_MS).length;
+    if (reverted > 0) faults.push(`${client} has lost ${reverted} writes that it acknowledged after its switch`);
   }
   return faults;
 }

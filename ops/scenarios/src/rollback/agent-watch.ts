@@ -13,11 +13,11 @@ export class AgentWatch {
   readonly #loops: Promise<void>[];
   #isStopped = false;
 
-  /** With `asksWitness`, the samples also say whether the agent lists the troubled worker's machine as passing. */
-  constructor(hosts: readonly Host[], asksWitness: boolean) {
+  /** `doomed` is not polled. Instead, the samples say whether each agent lists that worker's machine as passing. */
+  constructor(hosts: readonly Host[], doomed: Host | undefined) {
     this.#loops = hosts.map(async (host) => {
-      while (!this.#isStopped) {
-        this.samples.push(await sample(host, asksWitness));
+      while (!this.#isStopped && host !== doomed) {
+        this.samples.push(await sample(host, doomed !== undefined));
         await delay(POLL_MS);
       }
     });
@@ -29,15 +29,16 @@ export class AgentWatch {
   }
 }
 
-async function sample(host: Host, asksWitness: boolean): Promise<Sample> {
-  const asked = { host: host.name, atMs: sharedMs(), exits: host.failures.length };
-  if (!host.isRunning) return asked;
+/** The generation is asked for first, so that a switch between the two requests cannot look settled. */
+export async function sample(host: Host, asksWitness: boolean): Promise<Sample> {
+  const options = { timeoutMs: RESPONSE_WITHIN_MS };
   try {
-    const options = { accept: [503], timeoutMs: RESPONSE_WITHIN_MS };
-    const readiness = await host.client.request<Readiness>("/readyz", options);
-    return { ...asked, readiness, ...(asksWitness && { listsWitness: await listsWitness(host) }) };
+    const { cluster } = await host.client.request<{ cluster: { generation: number } }>("/v1/digest", options);
+    const readiness = await host.client.request<Readiness>("/readyz", { ...options, accept: [503] });
+    const witness = asksWitness && { listsWitness: await listsWitness(host) };
+    return { host: host.name, atMs: sharedMs(), readiness, hasSwitched: cluster.generation > 1, ...witness };
   } catch {
-    return asked; // The agent is starting or exiting.
+    return { host: host.name, atMs: sharedMs() };
   }
 }
 

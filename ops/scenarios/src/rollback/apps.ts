@@ -1,6 +1,6 @@
 /**
- * The apps that change between the checkpoint and the rollback. Each runs on a single worker, so that no other machine
- * hides a wrong list. Most kinds exist on every worker, because the order of the agents' turns is not known.
+ * The apps that change between the checkpoint and the rollback. Most run on a single worker, so that no other machine
+ * hides a wrong list. Most kinds exist on every worker, because each agent switches by itself.
  */
 import { once } from "node:events";
 import { createServer, type Server } from "node:http";
@@ -18,6 +18,8 @@ const FILLER = { rowsPerWrite: 1000, rowsPerApp: 100 } as const;
 /** Its holder never repairs a row, so only the rollback can remove the bad data there. */
 const PASSIVE_LEASE = "passive";
 const RENEW_EVERY_MS = 2000;
+/** Has a machine on each healthy worker. Unlike an app's only machine, one of these leaves the list if its lease lapses. */
+const SPREAD_APP = "spread";
 
 export interface App {
   readonly name: string;
@@ -30,6 +32,7 @@ export interface App {
 export class Apps {
   readonly #fleet: Fleet;
   readonly #workers: readonly Host[];
+  readonly #healthy: readonly Host[];
   /** Runs the apps that exist only once. */
   readonly #home: Host;
   readonly #token: string;
@@ -43,10 +46,8 @@ export class Apps {
   constructor(fleet: Fleet, token: string, poisonsLeased: boolean, troubled?: Host) {
     this.#fleet = fleet;
     this.#workers = fleet.hosts(NEAR);
-    this.#home = must(
-      this.#workers.findLast((it) => it !== troubled),
-      "a worker",
-    );
+    this.#healthy = this.#workers.filter((it) => it !== troubled);
+    this.#home = must(this.#healthy.at(-1), "a worker");
     this.#token = token;
     this.#poisonsLeased = poisonsLeased;
   }
@@ -76,7 +77,8 @@ export class Apps {
       ...this.#workers.map(async (worker) => this.#register(`removed-${worker.name}`, worker)),
       ...this.#workers.map(async (worker) => this.#schedule(`replaced-${worker.name}`, worker)),
       ...UNLEASED_APPS.map(async (name) => this.#insert(name)),
-      // Without --keep-leased, nobody would delete the rows of a scheduler that has left.
+      this.#spread(),
+      // With --no-keep-leased, nobody would delete the rows of a scheduler that has left.
       this.#schedule(this.#poisonsLeased ? "bad-scheduled" : "retired", this.#home),
     ]);
     if (!this.#poisonsLeased) return;
@@ -121,13 +123,19 @@ export class Apps {
     await this.#untilStarted(name, worker, 1);
   }
 
+  async #addService(name: string, worker: Host): Promise<void> {
+    const port = await this.#listen(worker);
+    worker.registrar.add(name, { address: this.#fleet.operatorIp, port, check: { http: "/" } });
+  }
+
   async #register(name: string, worker: Host): Promise<void> {
-    worker.registrar.add(name, {
-      address: this.#fleet.operatorIp,
-      port: await this.#listen(worker),
-      check: { http: "/" },
-    });
+    await this.#addService(name, worker);
     await this.#untilStarted(name, worker, 1);
+  }
+
+  async #spread(): Promise<void> {
+    for (const worker of this.#healthy) await this.#addService(SPREAD_APP, worker);
+    await this.#untilStarted(SPREAD_APP, this.#home, this.#healthy.length);
   }
 
   async #deregister({ name, worker }: App): Promise<void> {

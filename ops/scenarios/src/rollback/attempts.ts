@@ -3,6 +3,9 @@
 /** How long a proxy may take to use a repaired row. */
 export const PICK_UP_MS = 5000;
 
+/** How long after the commit a healthy worker may serve the old data. The clients leave the hosts short of CPU. */
+export const SWITCHED_WITHIN_MS = 5000;
+
 export const FLAWS = {
   failed: "failed",
   distant: "went to another region",
@@ -28,6 +31,8 @@ export interface Series {
   readonly kind: "request" | "lookup" | "write";
   readonly app: string;
   readonly client: string;
+  /** The only agent that the client asks, if it has no other. */
+  readonly agent?: string;
   readonly attempts: readonly Attempt[];
 }
 

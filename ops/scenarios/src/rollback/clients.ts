@@ -11,11 +11,12 @@ import { APP, sharedMs } from "../single-faults/host/order.ts";
 import type { Stage } from "../single-faults/stage.ts";
 import type { App } from "./apps.ts";
 import type { Attempt, Outcome, Series } from "./attempts.ts";
-import { outcomeOfLookup, UNLEASED_APPS } from "./judge.ts";
+import { outcomeOfLookup } from "./judge.ts";
 
 const ATTEMPT_EVERY_MS = { request: 600, lookup: 1000, write: 600 } as const;
 const WRITE_WITHIN_MS = 5000;
-const LOOKUP_WITHIN_MS = 1000;
+/** The default of glibc. */
+const LOOKUP_WITHIN_MS = 5000;
 const NAME_SERVERS = 2;
 const FIRST_PORT = 9000;
 
@@ -51,25 +52,18 @@ export class Clients {
         });
       }
     }
+    // Each DNS client asks one agent once, so that neither a retry nor a second name server hides a failure.
     for (const worker of fleet.workers) {
-      const servers = this.#stage.agentsOf(worker, NAME_SERVERS);
       for (const { name, ports } of [...apps, { name: APP, ports: undefined }]) {
-        const client = `DNS client of ${namesOf(servers)}`;
-        this.#repeat({ kind: "lookup", app: name, client }, async () =>
-          outcomeOfLookup(await lookUp(name, servers), ports),
+        const client = `DNS client of ${worker.name}`;
+        this.#repeat({ kind: "lookup", app: name, client, agent: worker.name }, async () =>
+          outcomeOfLookup(await lookUp(name, worker), ports),
         );
       }
     }
-    for (const worker of fleet.hosts(NEAR))
-      this.#repeat({ kind: "write", app: WRITTEN_APP, client: worker.name }, async (sentMs) => write(worker, sentMs));
-  }
-
-  /** Asks only this agent, so that no second name server hides its failures. */
-  addLookupsAt(agent: Host, apps: readonly App[]): void {
-    for (const { name, ports } of apps.filter((it) => UNLEASED_APPS.includes(it.name))) {
-      this.#repeat({ kind: "lookup", app: name, client: `DNS client of ${agent.name}` }, async () =>
-        outcomeOfLookup(await lookUp(name, [agent]), ports),
-      );
+    for (const worker of fleet.hosts(NEAR)) {
+      const writer = { kind: "write", app: WRITTEN_APP, client: worker.name, agent: worker.name } as const;
+      this.#repeat(writer, async (sentMs) => write(worker, sentMs));
     }
   }
 
@@ -141,24 +135,16 @@ function outcomeOf({ status }: { readonly status: number | undefined }): Outcome
   return status === 200 ? {} : { flaw: "failed", detail: `status ${status}` };
 }
 
-/**
- * Returns the listed ports, or else the servers' errors. Like glibc with `options timeout:1`, it asks the next server only
- * after an error, and makes two rounds.
- */
-async function lookUp(app: string, servers: readonly Host[]): Promise<{ ports: number[] } | { errors: string[] }> {
-  const errors: string[] = [];
-  for (const { dns } of [...servers, ...servers]) {
-    const resolver = new Resolver({ timeout: LOOKUP_WITHIN_MS, tries: 1 }); // A new one has no cached answer.
-    resolver.setServers([dns]);
-    try {
-      return { ports: (await resolver.resolveSrv(`_http._tcp.${app}.${DNS_DOMAIN}`)).map(({ port }) => port) };
-    } catch (thrown) {
-      const { code = messageOf(thrown) } = thrown as NodeJS.ErrnoException;
-      if (code === NODATA || code === NOTFOUND) return { ports: [] };
-      errors.push(code);
-    }
+/** Returns the listed ports, or else the server's error. */
+async function lookUp(app: string, { dns }: Host): Promise<{ ports: number[] } | { error: string }> {
+  const resolver = new Resolver({ timeout: LOOKUP_WITHIN_MS, tries: 1 }); // A new one has no cached answer.
+  resolver.setServers([dns]);
+  try {
+    return { ports: (await resolver.resolveSrv(`_http._tcp.${app}.${DNS_DOMAIN}`)).map(({ port }) => port) };
+  } catch (thrown) {
+    const { code = messageOf(thrown) } = thrown as NodeJS.ErrnoException;
+    return code === NODATA || code === NOTFOUND ? { ports: [] } : { error: code };
   }
-  return { errors };
 }
 
 async function write(worker: Host, sentMs: number): Promise<Outcome> {

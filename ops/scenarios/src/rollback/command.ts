@@ -2,20 +2,18 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { buildRelease, LAST_RELEASE, needsRealNetwork, needsRelease, runInSandbox } from "@patina/testkit";
-import type { RollbackOrder } from "./play.ts";
-import { POSITIONS, TROUBLE_NAMES, type TroubleOrder } from "./troubles.ts";
+import { needsRealNetwork, runInSandbox } from "@patina/testkit";
+import { ROLLBACK_FLEETS, type RollbackOrder } from "./play.ts";
+import { TROUBLE_NAMES } from "./troubles.ts";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.ts", import.meta.url));
-const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased]
-                                     [--trouble NAME [--position NAME]] [--release last] [--keep]
+const USAGE = `usage: npm run scenarios -- rollback [--fleet NAME] [--rows N] [--poison-leased] [--trouble NAME] [--keep]
 
-  --fleet           three-hosts (the default) or two-regions, which First steps sets up
+  --fleet           three-hosts (the default) or two-regions, which First steps sets up, or one-host
   --rows            adds this many machines to the region before the checkpoint (default: 1000)
-  --poison-leased   also writes bad data into leased rows, and rolls back without --keep-leased
-  --trouble         full-disk, old-secret or dead-host for one worker, or full-disks for all three
-  --position        the troubled worker's place in the line: first (the default), second or last
-  --release last    runs the last release, and does not judge the figures
+  --poison-leased   also writes bad data into leased rows, and rolls back with --no-keep-leased
+  --trouble         dead-host, frozen-host, full-disk or old-secret for one worker of three,
+                    or full-disks or failed-reopening for all of them
   --keep            keeps the hosts' configurations and logs
 `;
 const OPTIONS = {
@@ -23,8 +21,6 @@ const OPTIONS = {
   rows: { type: "string", default: "1000" },
   "poison-leased": { type: "boolean", default: false },
   trouble: { type: "string" },
-  position: { type: "string" },
-  release: { type: "string", default: "current" },
   keep: { type: "boolean", default: false },
   help: { type: "boolean", short: "h", default: false },
 } as const;
@@ -43,38 +39,26 @@ export async function runRollback(args: readonly string[]): Promise<number> {
     process.stdout.write(USAGE);
     return 0;
   }
-  const isLast = order.release === "last";
-  const needed = [needsRealNetwork("haproxy", "minio"), ...(isLast ? [needsRelease(LAST_RELEASE)] : [])];
-  const missing = needed.find(({ skip }) => skip);
-  if (missing !== undefined) {
-    process.stderr.write(`rollback: skipped: ${missing.meta.skipReason}\n`);
+  const { skip, meta } = needsRealNetwork("haproxy", "minio");
+  if (skip) {
+    process.stderr.write(`rollback: skipped: ${meta.skipReason}\n`);
     return 0;
   }
   if (keep) process.env["PATINA_KEEP"] = "1";
-  // A build needs the registry, which the sandbox does not reach.
-  const built: RollbackOrder = { ...order, ...(isLast && { lastRelease: buildRelease(LAST_RELEASE) }) };
-  return runInSandbox(SANDBOXED, [JSON.stringify(built)], keep);
+  return runInSandbox(SANDBOXED, [JSON.stringify(order)], keep);
 }
 
 function parseOrder(args: readonly string[]): { order: RollbackOrder; help: boolean; keep: boolean } {
   const { values } = parseArgs({ args: [...args], options: OPTIONS });
-  const { fleet, release, rows, help, keep } = values;
-  if (fleet !== "three-hosts" && fleet !== "two-regions") throw new Error(`First steps has no fleet ${fleet}`);
-  if (release !== "current" && release !== "last") throw new Error(`there is no release ${release}`);
+  const { rows, help, keep } = values;
+  const fleet = ROLLBACK_FLEETS.find((it) => it === values.fleet);
+  if (fleet === undefined) throw new Error(`there is no fleet ${values.fleet}`);
   if (!/^\d+$/.test(rows)) throw new Error(`--rows needs a whole number, but got ${rows}`);
-  const order = { fleet, release, rows: Number(rows), poisonsLeased: values["poison-leased"] } as const;
-  if (values.trouble === undefined) {
-    if (values.position !== undefined) throw new Error("--position needs --trouble");
-    return { order, help, keep };
-  }
+  const order = { fleet, rows: Number(rows), poisonsLeased: values["poison-leased"] };
+  if (values.trouble === undefined) return { order, help, keep };
+  const trouble = TROUBLE_NAMES.find((it) => it === values.trouble);
+  if (trouble === undefined) throw new Error(`there is no trouble ${values.trouble}`);
   if (order.poisonsLeased) throw new Error("--trouble cannot be combined with --poison-leased");
-  return { order: { ...order, trouble: parseTrouble(values.trouble, values.position) }, help, keep };
-}
-
-function parseTrouble(trouble: string, place = "first"): TroubleOrder {
-  const name = TROUBLE_NAMES.find((it) => it === trouble);
-  const position = POSITIONS.find((it) => it === place);
-  if (name === undefined) throw new Error(`there is no trouble ${trouble}`);
-  if (position === undefined) throw new Error(`the line has no position ${place}`);
-  return { name, position };
+  if (fleet === "one-host") throw new Error("--trouble needs a region of three hosts");
+  return { order: { ...order, trouble }, help, keep };
 }

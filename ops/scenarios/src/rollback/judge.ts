@@ -1,6 +1,15 @@
 /** Turns what the clients saw during a rollback into its figures and its verdict. */
 import type { Span } from "../single-faults/judge.ts";
-import { type Attempt, type Flaw, FLAWS, type Outcome, PICK_UP_MS, seconds, type Series } from "./attempts.ts";
+import {
+  type Attempt,
+  type Flaw,
+  FLAWS,
+  type Outcome,
+  PICK_UP_MS,
+  seconds,
+  type Series,
+  SWITCHED_WITHIN_MS,
+} from "./attempts.ts";
 import {
   figuresOfTrouble,
   isExcused,
@@ -16,13 +25,16 @@ export const BAD_PORT = 9;
 export const QUIET_MS = 10_000;
 /** A client that sends nothing for longer may have missed an outage. A writer can wait five seconds for a response. */
 const IDLE_MAX_MS = 8000;
+/** How long an agent may wait for the holders of its leases after its switch. */
+const SETTLING_MS = 10_000;
 const NAME_COLUMNS = 52;
 export const UNLEASED_APPS: readonly string[] = ["steady", "bad-unleased"];
 
 /** It begins with the rollback's command. */
 export interface Run extends Span {
-  /** Which promises apply. The last release only serves as a baseline, so none apply to it. */
-  readonly rule: "keep-leased" | "revert-leased" | "last-release";
+  /** Which promises apply. */
+  readonly rule: "keep-leased" | "revert-leased";
+  readonly commitMs: number;
   readonly commandEndedMs: number;
   readonly series: readonly Series[];
   /** What went wrong besides the attempts, such as a scheduler that exited. */
@@ -37,12 +49,12 @@ interface Finding extends Series, Span {
 
 /** `running` has the ports of the app's machines, and is undefined for an app whose machines keep changing. */
 export function outcomeOfLookup(
-  answer: { readonly ports: readonly number[] } | { readonly errors: readonly string[] },
+  answer: { readonly ports: readonly number[] } | { readonly error: string },
   running: readonly number[] | undefined,
 ): Outcome {
   const isRemoved = running?.length === 0;
   // A caller of a removed app gets no machine either way.
-  if ("errors" in answer) return isRemoved ? {} : { flaw: "failed", detail: [...new Set(answer.errors)].join(", ") };
+  if ("error" in answer) return isRemoved ? {} : { flaw: "failed", detail: answer.error };
   const { ports } = answer;
   if (ports.includes(BAD_PORT)) return { flaw: "bad" };
   if (ports.length === 0) return isRemoved ? {} : { flaw: "absent" };
@@ -58,13 +70,10 @@ function longestGap(times: readonly number[], { fromMs, toMs }: Span): Span {
   return gaps.reduce((longest, gap) => (lengthOf(gap) > lengthOf(longest) ? gap : longest));
 }
 
-/** The longest time in which none of these writers got an acknowledgement. */
-export function pauseOf(writers: readonly Series[], span: Span): Span {
-  const acknowledged = writers.flatMap(({ attempts }) => attempts).filter(({ flaw }) => flaw === undefined);
-  return longestGap(
-    acknowledged.map(({ endedMs }) => endedMs),
-    span,
-  );
+/** The longest time in which this writer got no acknowledgement, including its own pause between two writes. */
+function pauseOf({ attempts }: Series, span: Span): number {
+  const times = attempts.flatMap(({ flaw, endedMs }) => (flaw === undefined ? endedMs : []));
+  return lengthOf(longestGap(times, span));
 }
 
 function lengthOf({ fromMs, toMs }: Span): number {
@@ -85,28 +94,27 @@ function isLasting({ toMs }: Finding, run: Run): boolean {
   return toMs > run.toMs - QUIET_MS;
 }
 
+/** The times count from the commit. */
 function describe(finding: Finding, run: Run): string {
   const { app, client, kind, attempts, flaw, fromMs, toMs } = finding;
-  const end = isLasting(finding, run) ? "the end" : seconds(toMs - run.fromMs);
+  const end = isLasting(finding, run) ? "the end" : seconds(toMs - run.commitMs);
   const details = [...new Set(attempts.flatMap(({ detail }) => detail ?? []))].join("; ");
-  const text = `${app}, ${client}: ${attempts.length} ${kind}s ${FLAWS[flaw]}, from ${seconds(fromMs - run.fromMs)} to ${end}`;
-  return details === "" || kind === "write" ? text : `${text} (${details})`;
+  const text = `${app}, ${client}: ${attempts.length} ${kind}s ${FLAWS[flaw]}, from ${seconds(fromMs - run.commitMs)} to ${end}`;
+  return details === "" ? text : `${text} (${details})`;
 }
 
-/** Whether the manual tells the operator to expect this. */
-function isExpected(finding: Finding, run: Run): boolean {
-  const { kind, flaw, app, toMs } = finding;
-  if (isLasting(finding, run)) return false;
-  if (kind === "write" || flaw === "bad") return toMs <= run.commandEndedMs;
+/** Whether the manual tells the operator to expect this attempt's flaw. */
+function isExpected(series: Series, attempt: Attempt, { rule, commitMs, trouble }: Run): boolean {
+  const { flaw, sentMs } = attempt;
+  if (trouble !== undefined && isExcused(series, attempt, trouble)) return true;
+  if (flaw === "bad") return sentMs <= commitMs + SWITCHED_WITHIN_MS;
   // Reverted rows are wrong until their lease's holder has repaired them.
-  const isReverted = run.rule === "revert-leased" && !UNLEASED_APPS.includes(app);
-  return isReverted && flaw !== "absent" && toMs <= run.commandEndedMs + PICK_UP_MS;
+  const isReverted = rule === "revert-leased" && series.kind !== "write" && !UNLEASED_APPS.includes(series.app);
+  return isReverted && flaw !== "absent" && sentMs <= commitMs + SETTLING_MS + PICK_UP_MS;
 }
 
 function unexpectedOf(run: Run): Finding[] {
-  const { trouble } = run;
-  if (trouble === undefined) return findingsOf(run).filter((it) => !isExpected(it, run));
-  return findingsOf({ series: without(run.series, (it, attempt) => isExcused(it, attempt, trouble)) });
+  return findingsOf({ series: without(run.series, (it, attempt) => isExpected(it, attempt, run)) });
 }
 
 function without(series: readonly Series[], isLeftOut: (series: Series, attempt: Attempt) => boolean): Series[] {
@@ -117,7 +125,7 @@ function faultsOf({ faults, trouble, series }: Run): string[] {
   return [...faults, ...(trouble === undefined ? [] : problemsOfTrouble(trouble, series))];
 }
 
-/** Why the run proves nothing. That counts for every release. */
+/** Why the run proves nothing. */
 function doubtsOf(run: Run): string[] {
   const idle = run.series.flatMap(({ app, client, attempts }) => {
     const idleMs = lengthOf(
@@ -133,7 +141,6 @@ function doubtsOf(run: Run): string[] {
 
 /** Empty if the run has passed. */
 export function problemsOf(run: Run): string[] {
-  if (run.rule === "last-release") return doubtsOf(run);
   return [...doubtsOf(run), ...faultsOf(run), ...unexpectedOf(run).map((it) => describe(it, run))];
 }
 
@@ -151,10 +158,8 @@ export function reportOf(run: Run): string[] {
   const endOf = (chosen: readonly Finding[]): string =>
     chosen.some((it) => isLasting(it, run))
       ? "never"
-      : seconds(Math.max(0, ...chosen.map(({ toMs }) => toMs - run.fromMs)));
+      : seconds(Math.max(0, ...chosen.map(({ toMs }) => toMs - run.commitMs)));
   const writers = run.series.filter(({ kind }) => kind === "write");
-  const healthy = writers.filter(({ client }) => trouble?.hosts.includes(client) !== true);
-  const healthyPauseMs = Math.max(...healthy.map((it) => lengthOf(pauseOf([it], run))));
   const lookups = run.series.filter(({ kind }) => kind === "lookup").flatMap(({ attempts }) => attempts);
   const wasStopped = trouble !== undefined && trouble.command.status === undefined;
   const figures: (readonly [string, string])[] = [
@@ -165,18 +170,15 @@ export function reportOf(run: Run): string[] {
       (it) => [`Lookups that ${FLAWS[it]}`, share("lookup", it)] as const,
     ),
     ["Slowest lookup", seconds(lookups.reduce((ms, it) => Math.max(ms, it.endedMs - it.sentMs), 0))],
-    ...writers.map((it) => [`Time without writes at ${it.client}`, seconds(lengthOf(pauseOf([it], run)))] as const),
-    ["Time without writes at any agent", seconds(lengthOf(pauseOf(writers, run)))],
-    ...(trouble === undefined || healthy.length === 0
-      ? []
-      : [["Time without writes at the healthy workers", seconds(healthyPauseMs)] as const]),
-    ["Time until the bad data is no longer served", endOf(findings.filter(({ flaw }) => flaw === "bad"))],
-    ["Time until every client is right", endOf(curable)],
-    ...(trouble === undefined ? [] : figuresOfTrouble(trouble, writers, run.fromMs)),
+    ...writers.map((it) => [`Time without writes at ${it.client}`, seconds(pauseOf(it, run))] as const),
+    ["From the commit until the bad data is gone", endOf(findings.filter(({ flaw }) => flaw === "bad"))],
+    ["From the commit until every client is right", endOf(curable)],
+    ...(trouble === undefined ? [] : figuresOfTrouble(trouble, writers)),
+    ["Duration of the command until its commit", seconds(run.commitMs - run.fromMs)],
     ["Duration of the command", `${seconds(run.commandEndedMs - run.fromMs)}${wasStopped ? ", and then stopped" : ""}`],
     ["Duration of the measurement", seconds(lengthOf(run))],
   ];
   const problems = problemsOf(run);
-  const notes = [...findings.map((it) => describe(it, run)), ...faultsOf(run)].filter((it) => !problems.includes(it));
+  const notes = findings.map((it) => describe(it, run)).filter((it) => !problems.includes(it));
   return [...notes.sort(), "", ...figures.map(([name, value]) => `${name.padEnd(NAME_COLUMNS)}${value}`)];
 }

@@ -15,7 +15,8 @@ export function seriesSince({ traffic, callers }: Stage, clients: Clients, fromM
   traffic.read();
   const onWorkers = callers.map(({ host, client }): Series => {
     const own = traffic.requests.filter((it) => it.host === host && it.client === client);
-    return { kind: "request", app: APP, client: `${client} on ${host}`, attempts: own.map(attemptOf) };
+    const agent = client === "plain DNS client" && { agent: host };
+    return { kind: "request", app: APP, client: `${client} on ${host}`, ...agent, attempts: own.map(attemptOf) };
   });
   return [...onWorkers, ...clients.series].map((it) => ({
     ...it,

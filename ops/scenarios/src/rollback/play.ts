@@ -1,40 +1,41 @@
-/** Takes a checkpoint of the region of three, changes its apps, writes bad data, and rolls it back while requests flow. */
-import { loadavg } from "node:os";
-import { type Fleet, outputOf, until } from "@patina/testkit";
+/** Takes a checkpoint of a region, changes its apps, writes bad data, and rolls it back while requests flow. */
+import { type Fleet, until } from "@patina/testkit";
 import { NEAR } from "../single-faults/cases.ts";
 import { sharedMs } from "../single-faults/host/order.ts";
 import { untilCalm } from "../single-faults/play.ts";
-import { Stage, type StageOrder } from "../single-faults/stage.ts";
+import { Stage } from "../single-faults/stage.ts";
 import { faultsAfter } from "./aftermath.ts";
 import { Apps } from "./apps.ts";
 import type { Series } from "./attempts.ts";
 import { Clients } from "./clients.ts";
 import type { Run } from "./judge.ts";
-import { seriesSince, WATCH, watchUntilQuiet } from "./measurement.ts";
-import { TroubledRollback } from "./troubled-rollback.ts";
-import { TroubledRegion, type TroubleOrder } from "./troubles.ts";
+import { seriesSince, WATCH } from "./measurement.ts";
+import { Rollback } from "./rollback.ts";
+import { TroubledRegion, type TroubleName } from "./troubles.ts";
 
 const SET_UP_WITHIN_MS = 300_000;
 const CALM_MS = 3000;
 
-export interface RollbackOrder extends StageOrder {
+export const ROLLBACK_FLEETS = ["one-host", "three-hosts", "two-regions"] as const;
+
+export interface RollbackOrder {
+  readonly fleet: (typeof ROLLBACK_FLEETS)[number];
   readonly rows: number;
   readonly poisonsLeased: boolean;
-  readonly trouble?: TroubleOrder;
+  readonly trouble?: TroubleName;
 }
 
 export async function playRollback(order: RollbackOrder, under: string, say: Stage["say"]): Promise<Run> {
-  const stage = await Stage.start({ ...order, checkpoints: "minio" }, under, say);
+  const stage = await Stage.start({ fleet: order.fleet, release: "current", checkpoints: "minio" }, under, say);
   const { fleet } = stage;
   const clients = new Clients(stage);
   try {
     say(`the fleet runs in ${fleet.dir}`);
-    const region = order.trouble && (await TroubledRegion.choose(stage, order.trouble));
+    const region = order.trouble && new TroubledRegion(stage, order.trouble);
     const apps = new Apps(fleet, await fleet.token(NEAR, "write"), order.poisonsLeased, region?.troubled[0]);
     await apps.fill(order.rows);
     await fleet.untilEqual(NEAR, SET_UP_WITHIN_MS);
     await stage.serve();
-    for (const worker of fleet.workers) stage.setPlainResolvers(worker, 2);
     await untilCalm(stage);
     await apps.startBeforeCheckpoint();
     await region?.addWitnessRow();
@@ -43,13 +44,10 @@ export async function playRollback(order: RollbackOrder, under: string, say: Sta
     await region?.cause();
     await apps.changeAfterCheckpoint();
     await clients.start(apps.all);
-    for (const host of region?.impaired ?? []) clients.addLookupsAt(host, apps.all);
     await untilServed(stage, clients, apps);
-    const flags = ["--region", NEAR, "--to", checkpoint, ...(order.poisonsLeased ? [] : ["--keep-leased"])];
-    const run =
-      region === undefined
-        ? await rollBack(stage, clients, flags, ruleOf(order))
-        : await new TroubledRollback({ stage, clients, apps, region, flags, rule: ruleOf(order) }).play();
+    const flags = ["--region", NEAR, "--to", checkpoint, ...(order.poisonsLeased ? ["--no-keep-leased"] : [])];
+    const rule = order.poisonsLeased ? "revert-leased" : "keep-leased";
+    const run = await new Rollback({ stage, clients, apps, region, flags, rule }).play();
     const programs = [...apps.schedulers, ...clients.proxies, ...fleet.workers.map(({ registrar }) => registrar)];
     const exits = programs.flatMap(({ name, failures }) => failures.map((words) => `${name} has exited: ${words}`));
     const after = await faultsAfter(stage, { run, clients, rows: order.rows, region });
@@ -58,11 +56,6 @@ export async function playRollback(order: RollbackOrder, under: string, say: Sta
     await clients.stop();
     await fleet.stop();
   }
-}
-
-function ruleOf({ release, poisonsLeased }: RollbackOrder): Run["rule"] {
-  if (release === "last") return "last-release";
-  return poisonsLeased ? "revert-leased" : "keep-leased";
 }
 
 async function takeCheckpoint(fleet: Fleet): Promise<string> {
@@ -84,16 +77,4 @@ async function untilServed(stage: Stage, clients: Clients, apps: Apps): Promise<
     () => obstacle() === undefined,
     WATCH.maxMs,
   );
-}
-
-async function rollBack(stage: Stage, clients: Clients, flags: readonly string[], rule: Run["rule"]): Promise<Run> {
-  const { fleet, say } = stage;
-  say(`rolling back at ${fleet.nowMs()} by the clock of the agents' logs`);
-  const fromMs = sharedMs();
-  const command = fleet.patina("region", "rollback", ...flags, "--yes");
-  const printed = await outputOf(command);
-  const commandEndedMs = sharedMs();
-  say(`the command has ended, at a load of ${loadavg()[0]?.toFixed(1)}:\n${(await command).stderr}${printed}`);
-  const toMs = await watchUntilQuiet(stage, clients);
-  return { rule, fromMs, commandEndedMs, toMs, series: seriesSince(stage, clients, fromMs), faults: [] };
 }

@@ -1,4 +1,4 @@
-/** Rolls the region of three back under traffic, through the command that prints the manual's figures. */
+/** Rolls a region back under traffic, through the scenario's command. */
 import { fileURLToPath } from "node:url";
 import { thisPartOf } from "@patina/base/testing";
 import { needsRealNetwork, runCommand } from "@patina/testkit";
@@ -13,22 +13,17 @@ interface Proof {
 }
 
 const RUNS: readonly Proof[] = [
-  { title: "a rollback with --keep-leased loses no request on three hosts", flags: ["--fleet", "three-hosts"] },
-  { title: "a rollback with --keep-leased loses no request in two regions", flags: ["--fleet", "two-regions"] },
-  { title: "a rollback without the flag removes poisoned leased rows", flags: ["--poison-leased"] },
-  ...troubled("a worker with a full disk", "full-disk", { "three-hosts": "first", "two-regions": "last" }),
-  ...troubled("a worker with an outdated secret", "old-secret", { "three-hosts": "second", "two-regions": "first" }),
-  ...troubled("a host that dies in its turn", "dead-host", { "three-hosts": "first", "two-regions": "second" }),
+  { title: "a rollback loses no request on one host", flags: ["--fleet", "one-host"] },
+  { title: "a rollback loses no request on three hosts", flags: ["--fleet", "three-hosts"] },
+  { title: "a rollback loses no request in two regions", flags: ["--fleet", "two-regions"] },
+  { title: "a rollback with --no-keep-leased removes poisoned leased rows", flags: ["--poison-leased"] },
+  { title: "the healthy workers do not wait for a dead host", flags: ["--trouble", "dead-host"] },
+  { title: "the healthy workers do not wait for a frozen agent", flags: ["--trouble", "frozen-host"] },
+  { title: "the healthy workers do not wait for one with a full disk", flags: ["--trouble", "full-disk"] },
+  { title: "the healthy workers do not wait for one with an outdated secret", flags: ["--trouble", "old-secret"] },
   { title: "a forced rollback leaves three workers with full disks serving", flags: ["--trouble", "full-disks"] },
+  { title: "every name server keeps answering if every reopening fails", flags: ["--trouble", "failed-reopening"] },
 ];
-
-/** Each fleet has the troubled worker at another position in the line, so that few runs cover all three. */
-function troubled(what: string, trouble: string, positions: Readonly<Record<string, string>>): Proof[] {
-  return Object.entries(positions).map(([fleet, position]) => ({
-    title: `a rollback is safe on ${fleet} despite ${what}`,
-    flags: ["--fleet", fleet, "--trouble", trouble, "--position", position],
-  }));
-}
 
 for (const { title, flags } of thisPartOf(RUNS)) {
   test(title, OPTIONS, async () => {

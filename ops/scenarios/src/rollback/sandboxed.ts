@@ -5,8 +5,8 @@ import { problemsOf, reportOf } from "./judge.ts";
 import { playRollback, type RollbackOrder } from "./play.ts";
 
 const order = JSON.parse(process.argv[2] ?? "") as RollbackOrder;
-const trouble = order.trouble === undefined ? "" : ` with the trouble ${order.trouble.name}`;
-const title = `a rollback of ${order.rows} rows on ${order.fleet}${trouble}, ${order.release} release`;
+const trouble = order.trouble === undefined ? "" : ` with the trouble ${order.trouble}`;
+const title = `a rollback of ${order.rows} rows on ${order.fleet}${trouble}`;
 
 await playInSandbox(title, async (under) => {
   const { say } = new Report();

@@ -1,40 +1,44 @@
-/** The rules and figures for a rollback in which some workers cannot take their turn. */
+/** The rules and figures for a rollback in which some workers cannot switch. */
 import type { Readiness } from "@patina/testkit";
 import { APP } from "../single-faults/host/order.ts";
-import { type Attempt, PICK_UP_MS, seconds, type Series } from "./attempts.ts";
-import type { TroubleName } from "./troubles.ts";
+import { type Attempt, PICK_UP_MS, seconds, type Series, SWITCHED_WITHIN_MS } from "./attempts.ts";
+import { isSilencing, type TroubleName } from "./troubles.ts";
 
 /** The exit status of `agent-unreachable`. */
 const UNREACHABLE_STATUS = 4;
 /** How long the command may go on once the rollback has settled. */
-export const COMMAND_ENDS_WITHIN_MS = 15_000;
+export const COMMAND_ENDS_WITHIN_MS = 20_000;
 /** If no agent can restore, all of them accept writes again after two minutes. The rest is for their polls. */
 const BLOCKED_PAUSE_MAX_MS = 120_000 + 10_000;
-/** How long a troubled agent may take to notice that a peer has switched. */
+/** How long after the commit a troubled agent may take to notice that its peers have switched. */
 const NOTICE_MS = 10_000;
-/** The watch polls each agent separately, so it may see simultaneous events this far apart. */
-const SAMPLING_MS = 2000;
-/** A request that was sent this long before a host died may still have been under way. */
+/** How long the region may list a silent host's machines as passing. */
+const UNLISTED_WITHIN_MS = 10_000;
+/** A request that was sent this long before a host fell silent may still have been under way. */
 const UNDER_WAY_MS = 1000;
 
 const DISK = /\d+ MiB|disk.*\bfull|\bfull\b.*disk/i;
+const SILENCE = /unreachable|not (respond|answer)/i;
 /** What the product must call each trouble. `finding` is the name in the troubled agent's `/readyz`. */
-const DIAGNOSES: Readonly<Record<TroubleName, { readonly cause: RegExp; readonly finding?: string }>> = {
-  "full-disk": { cause: DISK, finding: "blocked-restore" },
-  "full-disks": { cause: DISK, finding: "blocked-restore" },
-  "old-secret": { cause: /secret|credentials/i, finding: "left-behind" },
-  "dead-host": { cause: /unreachable|not (respond|answer)/i },
+const DIAGNOSES: Readonly<
+  Record<TroubleName, { readonly cause: RegExp; readonly finding?: string; readonly isForeseen?: boolean }>
+> = {
+  "dead-host": { cause: SILENCE },
+  "frozen-host": { cause: SILENCE },
+  "full-disk": { cause: DISK, finding: "blocked-restore", isForeseen: true },
+  "old-secret": { cause: /secret|credentials/i, finding: "left-behind", isForeseen: true },
+  "full-disks": { cause: DISK, finding: "blocked-restore", isForeseen: true },
+  "failed-reopening": { cause: /not a database|damaged/i, finding: "blocked-restore" },
 };
 
 /** One poll of an agent. */
 export interface Sample {
   readonly host: string;
   readonly atMs: number;
-  /** How often the agent has exited by itself. An agent exits once for its turn. */
-  readonly exits: number;
-  /** Absent if the agent did not respond. */
+  /** Both are absent if the agent did not respond. */
   readonly readiness?: Readiness;
-  /** Whether the agent listed the dead host's machine as passing. */
+  readonly hasSwitched?: boolean;
+  /** Whether the agent listed the silent host's machine as passing. */
   readonly listsWitness?: boolean;
 }
 
@@ -42,13 +46,11 @@ export interface Trouble {
   readonly name: TroubleName;
   readonly hosts: readonly string[];
   readonly healthy: readonly string[];
-  /** The plan that the command printed before its commit. */
-  readonly plan: string;
   /** `status` is absent if the scenario had to stop the command. */
   readonly command: { readonly status?: number; readonly output: string; readonly endedMs: number };
   readonly commitMs: number;
-  /** `apps` ran only on the dead host, so no client can reach them afterwards. */
-  readonly death?: { readonly atMs: number; readonly apps: readonly string[] };
+  /** When the host died or froze. `lostApps` ran only on a dead host, so no client can reach them afterwards. */
+  readonly silence?: { readonly atMs: number; readonly lostApps: readonly string[] };
   /** Until the end of the measurement, and therefore without the repair. */
   readonly samples: readonly Sample[];
   /** The texts of the findings of `patina status`, after the rollback has settled. */
@@ -57,64 +59,67 @@ export interface Trouble {
 
 type Progress = Pick<Trouble, "healthy" | "samples" | "commitMs">;
 
-/**
- * When the last healthy worker was ready with the restored data, or undefined if one of them never was. Without healthy
- * workers, it is the time by which the blocked ones must accept writes again.
- */
-export function settledMsOf({ healthy, samples, commitMs }: Progress): number | undefined {
-  if (healthy.length === 0) return commitMs + BLOCKED_PAUSE_MAX_MS;
-  const hasSettled = ({ exits, readiness }: Sample): boolean =>
-    exits > 0 && readiness?.ready === true && readiness.restore === undefined;
-  const times = healthy.map((host) => samples.find((it) => it.host === host && hasSettled(it))?.atMs);
+/** When the last healthy worker first met the condition, or undefined if one of them never did. */
+function whenAllHealthy({ healthy, samples }: Progress, isMet: (sample: Sample) => boolean): number | undefined {
+  const times = healthy.map((host) => samples.find((it) => it.host === host && isMet(it))?.atMs);
   return times.every((ms) => ms !== undefined) ? Math.max(...times) : undefined;
 }
 
-/** From when the healthy workers no longer list the dead host's machine as passing. Undefined if one still does. */
-export function unlistedMsOf({ healthy, samples }: Pick<Trouble, "healthy" | "samples">): number | undefined {
-  const times = healthy.map((host) => {
-    const own = samples.filter((it) => it.host === host && it.listsWitness !== undefined);
-    return own[own.findLastIndex(({ listsWitness }) => listsWitness === true) + 1]?.atMs;
-  });
-  return times.every((ms) => ms !== undefined) ? Math.max(...times) : undefined;
+function isReadyWithNewData({ hasSwitched, readiness }: Sample): boolean {
+  return hasSwitched === true && readiness?.ready === true;
+}
+
+/** Without healthy workers, it is the time by which the blocked ones must accept writes again. */
+export function settledMsOf(progress: Progress): number | undefined {
+  if (progress.healthy.length === 0) return progress.commitMs + BLOCKED_PAUSE_MAX_MS;
+  return whenAllHealthy(progress, (it) => isReadyWithNewData(it) && it.readiness?.restore === undefined);
+}
+
+/** From when the healthy workers no longer list the silent host's machine as passing. Undefined if one still does. */
+function unlistedMsOf(progress: Progress): number | undefined {
+  const listing = progress.samples.filter(({ listsWitness }) => listsWitness === true);
+  const isAfterLast = ({ host, atMs }: Sample): boolean => !listing.some((it) => it.host === host && it.atMs > atMs);
+  return whenAllHealthy(progress, (it) => it.listsWitness === false && isAfterLast(it));
 }
 
 /** Whether this client is meant to keep failing until the repair. */
 export function isLastingByDesign(
-  { kind, app, client }: Omit<Series, "attempts">,
-  { name, hosts, death }: Pick<Trouble, "name" | "hosts" | "death">,
+  { kind, app, agent }: Omit<Series, "attempts">,
+  { hosts, healthy, silence }: Pick<Trouble, "hosts" | "healthy" | "silence">,
 ): boolean {
-  if (name === "full-disks") return kind === "lookup" && app.startsWith("bad");
-  return kind === "write" ? hosts.includes(client) : death?.apps.includes(app) === true;
+  if (healthy.length === 0) return kind === "lookup" && app.startsWith("bad");
+  const dependsOnTroubled = agent !== undefined && hosts.includes(agent);
+  if (kind === "write") return dependsOnTroubled;
+  return silence !== undefined && (dependsOnTroubled || silence.lostApps.includes(app));
 }
 
-/** Whether the app had no running machine left when this attempt was made. */
-export function isFutile({ app }: Series, { sentMs }: Attempt, { death }: Trouble): boolean {
-  return death !== undefined && death.apps.includes(app) && sentMs >= death.atMs - UNDER_WAY_MS;
+/** Whether the client's only agent was silent, or its app had no running machine left, when this attempt was made. */
+export function isFutile(series: Series, { sentMs }: Attempt, trouble: Trouble): boolean {
+  const { silence } = trouble;
+  return silence !== undefined && sentMs >= silence.atMs - UNDER_WAY_MS && isLastingByDesign(series, trouble);
 }
 
-/** Whether the trouble or the pause of the rollback explains this attempt's flaw. */
+/** Whether the trouble explains this attempt's flaw. */
 export function isExcused(series: Series, attempt: Attempt, trouble: Trouble): boolean {
-  const { kind, app, client } = series;
+  const { kind, app, agent } = series;
   const { flaw, sentMs } = attempt;
-  const settledMs = settledMsOf(trouble) ?? trouble.command.endedMs;
-  if (kind === "write") return isLastingByDesign(series, trouble) || sentMs <= settledMs + SAMPLING_MS;
-  if (trouble.healthy.length === 0) return flaw === "bad";
-  const { death } = trouble;
-  if (death !== undefined && sentMs >= death.atMs - UNDER_WAY_MS) {
-    if (isFutile(series, attempt, trouble)) return true;
-    const listedUntilMs = Math.min(unlistedMsOf(trouble) ?? Infinity, settledMs);
-    if (app === APP && flaw === "failed" && kind === "request" && sentMs <= listedUntilMs + PICK_UP_MS) return true;
-  }
-  // With one worker out, another's turn can leave a client without either of its agents. HAProxy must outlast that.
-  return !client.startsWith("HAProxy") && sentMs <= settledMs + PICK_UP_MS;
+  const { name, hosts, healthy, commitMs, silence } = trouble;
+  if (healthy.length === 0) return kind === "write" ? sentMs <= commitMs + BLOCKED_PAUSE_MAX_MS : flaw === "bad";
+  if (kind === "write") return isLastingByDesign(series, trouble);
+  if (isFutile(series, attempt, trouble)) return true;
+  if (flaw === "bad") return agent !== undefined && hosts.includes(agent) && sentMs <= commitMs + NOTICE_MS;
+  if (name !== "dead-host" || silence === undefined || sentMs < silence.atMs - UNDER_WAY_MS) return false;
+  // A client without retries can pick the dead host's machine for as long as it is listed.
+  const listedUntilMs = Math.min(unlistedMsOf(trouble) ?? Infinity, silence.atMs + UNLISTED_WITHIN_MS);
+  return app === APP && flaw === "failed" && kind === "request" && sentMs <= listedUntilMs + PICK_UP_MS;
 }
 
 export function problemsOfTrouble(trouble: Trouble, series: readonly Series[]): string[] {
-  const problems = [...problemsOfCommand(trouble), ...problemsOfReports(trouble)];
-  if (trouble.name === "dead-host") return [...problems, ...problemsOfListing(trouble)];
+  const problems = [...problemsOfSwitch(trouble), ...problemsOfCommand(trouble), ...problemsOfReports(trouble)];
+  if (isSilencing(trouble.name)) return [...problems, ...problemsOfListing(trouble)];
   for (const host of trouble.hosts) {
-    const writes = series.flatMap((it) => (it.kind === "write" && it.client === host ? it.attempts : []));
-    problems.push(...problemsOfAgent(host, trouble), ...problemsAfterSwitch(host, writes, trouble));
+    const writes = series.flatMap((it) => (it.kind === "write" && it.agent === host ? it.attempts : []));
+    problems.push(...problemsOfFinding(host, trouble), ...problemsAfterSwitch(host, writes, trouble));
   }
   return problems;
 }
@@ -122,6 +127,13 @@ export function problemsOfTrouble(trouble: Trouble, series: readonly Series[]): 
 /** The names of some apps end in that of their worker, and do not count. */
 function names(text: string, host: string): boolean {
   return text.split(/[^\w-]+/).includes(host);
+}
+
+function problemsOfSwitch(trouble: Trouble): string[] {
+  const isLate = (whenAllHealthy(trouble, isReadyWithNewData) ?? Infinity) > trouble.commitMs + SWITCHED_WITHIN_MS;
+  return isLate
+    ? [`a healthy worker was not ready with the new data ${seconds(SWITCHED_WITHIN_MS)} after the commit`]
+    : [];
 }
 
 function problemsOfCommand(trouble: Trouble): string[] {
@@ -136,14 +148,15 @@ function problemsOfCommand(trouble: Trouble): string[] {
   return trouble.hosts.flatMap((host) => (names(error, host) ? [] : `the command's error does not name ${host}`));
 }
 
-function problemsOfReports({ name, hosts, healthy, plan, status }: Trouble): string[] {
+function problemsOfReports({ name, hosts, healthy, command, status }: Trouble): string[] {
+  const { cause, isForeseen = false } = DIAGNOSES[name];
   const explains = (texts: readonly string[], host: string): boolean =>
-    texts.some((text) => names(text, host) && DIAGNOSES[name].cause.test(text));
-  const warnings = /warning[^]*/i.exec(plan)?.[0].split("\n") ?? [];
-  const unwarned = name === "dead-host" ? [] : hosts.filter((host) => !explains(warnings, host));
+    texts.some((text) => names(text, host) && cause.test(text));
+  const warnings = command.output.split("\n").filter((line) => /^ *warning/i.test(line));
+  const unwarned = isForeseen ? hosts.filter((host) => !explains(warnings, host)) : [];
   return [
-    ...unwarned.map((host) => `the plan does not warn about ${host} with the true cause`),
-    ...healthy.flatMap((host) => (explains(warnings, host) ? `the plan blames the healthy ${host}` : [])),
+    ...unwarned.map((host) => `the command does not warn about ${host} with the true cause`),
+    ...healthy.flatMap((host) => (explains(warnings, host) ? `the command blames the healthy ${host}` : [])),
     ...hosts.flatMap((host) =>
       explains(status, host) ? [] : `patina status does not give the true cause for ${host}`,
     ),
@@ -151,57 +164,46 @@ function problemsOfReports({ name, hosts, healthy, plan, status }: Trouble): str
 }
 
 function problemsOfListing(trouble: Trouble): string[] {
-  if (trouble.death === undefined) return ["the doomed host never exited for its turn"];
+  if (trouble.silence === undefined) return ["the command never reached the step at which the host falls silent"];
   if (!trouble.samples.some(({ listsWitness }) => listsWitness === true))
     return ["the doomed host's machine was never listed as passing"];
-  const isLate = (unlistedMsOf(trouble) ?? Infinity) > (settledMsOf(trouble) ?? Infinity) + SAMPLING_MS;
-  return isLate ? ["the dead host's machine was still listed as passing after the rollback had settled"] : [];
+  const isLate = (unlistedMsOf(trouble) ?? Infinity) > trouble.silence.atMs + UNLISTED_WITHIN_MS;
+  return isLate ? [`the silent host's machine was still listed as passing after ${seconds(UNLISTED_WITHIN_MS)}`] : [];
 }
 
-function problemsOfAgent(host: string, { name, samples }: Trouble): string[] {
-  const last = samples.findLast((it) => it.host === host);
-  if (last !== undefined && last.exits > 0) return [`${host} has exited although it could not restore`];
+function problemsOfFinding(host: string, { name, samples, commitMs }: Trouble): string[] {
   const { finding, cause } = DIAGNOSES[name];
-  const isReported = last?.readiness?.findings?.some((it) => it.name === finding && cause.test(it.text)) === true;
+  const isReported = samples.some(
+    ({ host: asked, atMs, readiness }) =>
+      asked === host &&
+      atMs >= commitMs + NOTICE_MS &&
+      readiness?.findings?.some((it) => it.name === finding && cause.test(it.text)) === true,
+  );
   return isReported ? [] : [`/readyz of ${host} does not report ${finding} with the true cause`];
 }
 
-function problemsAfterSwitch(host: string, writes: readonly Attempt[], { healthy, samples }: Trouble): string[] {
-  const switched = samples.find((it) => healthy.includes(it.host) && it.exits > 0 && it.readiness !== undefined);
-  if (switched === undefined) return [];
-  const fromMs = switched.atMs + NOTICE_MS;
-  const isReady = samples.some((it) => it.host === host && it.atMs >= fromMs && it.readiness?.ready === true);
+function problemsAfterSwitch(host: string, writes: readonly Attempt[], trouble: Trouble): string[] {
+  if (trouble.healthy.length === 0) return [];
+  const fromMs = trouble.commitMs + NOTICE_MS;
+  const isReady = trouble.samples.some((it) => it.host === host && it.atMs >= fromMs && it.readiness?.ready === true);
   const wrong = writes.filter(({ sentMs, detail }) => sentMs >= fromMs && detail !== "not-ready");
   const outcomes = [...new Set(wrong.map(({ detail }) => detail ?? "acknowledged"))].join(", ");
   return [
-    ...(isReady ? [`${host} passed /readyz after a peer had switched`] : []),
+    ...(isReady ? [`${host} passed /readyz after its peers had switched`] : []),
     ...(wrong.length > 0
-      ? [`${host} did not refuse ${wrong.length} writes with not-ready after a peer had switched (${outcomes})`]
+      ? [`${host} did not refuse ${wrong.length} writes with not-ready after its peers had switched (${outcomes})`]
       : []),
   ];
 }
 
-/** `samples` are those of the repair, which all blocked agents notice at the same time. */
-export function problemsOfRestarts(samples: readonly Sample[]): string[] {
-  const down = new Set<string>();
-  for (const { host, readiness } of samples.toSorted((a, b) => a.atMs - b.atMs)) {
-    if (readiness === undefined) down.add(host);
-    else down.delete(host);
-    if (down.size > 1) return [`${[...down].sort().join(" and ")} restarted together after the repair`];
-  }
-  return [];
-}
-
-/** The times count from `fromMs`, when the command began. */
-export function figuresOfTrouble(trouble: Trouble, writers: readonly Series[], fromMs: number): [string, string][] {
-  const { hosts, healthy, commitMs, death } = trouble;
-  const since = (ms: number | undefined): string => (ms === undefined ? "never" : seconds(ms - fromMs));
-  const figures: [string, string][] = [["Time until the commit", since(commitMs)]];
-  if (healthy.length > 0) figures.push(["Time until the healthy workers have settled", since(settledMsOf(trouble))]);
-  if (death !== undefined) {
-    figures.push(["Time until the host dies", since(death.atMs)]);
-    figures.push(["Time until its machines are not listed as passing", since(unlistedMsOf(trouble))]);
-  }
+export function figuresOfTrouble(trouble: Trouble, writers: readonly Series[]): [string, string][] {
+  const { hosts, healthy, commitMs, silence } = trouble;
+  const since = (fromMs: number, ms: number | undefined): string => (ms === undefined ? "never" : seconds(ms - fromMs));
+  const figures: [string, string][] = [];
+  if (healthy.length > 0)
+    figures.push(["From the commit until the healthy workers settle", since(commitMs, settledMsOf(trouble))]);
+  if (silence !== undefined)
+    figures.push(["Time for which the silent host stays listed", since(silence.atMs, unlistedMsOf(trouble))]);
   for (const { client, attempts } of writers.filter((it) => hosts.includes(it.client))) {
     const late = attempts.filter(({ flaw, sentMs }) => flaw === undefined && sentMs > commitMs);
     figures.push([`Writes that ${client} acknowledged after the commit`, String(late.length)]);

@@ -1,60 +1,51 @@
-/** Chooses the workers that cannot take their turn, causes their trouble, and repairs it. */
-import { readFileSync, writeFileSync } from "node:fs";
+/** Chooses the workers that cannot switch to the restored data, causes their trouble, and repairs it. */
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must, rendezvous } from "@patina/base";
-import type { Host } from "@patina/testkit";
-import { NEAR } from "../single-faults/cases.ts";
+import { must } from "@patina/base";
+import type { Environment, Host } from "@patina/testkit";
+import { APP_HOST, NEAR } from "../single-faults/cases.ts";
 import type { Stage } from "../single-faults/stage.ts";
 
-export const TROUBLE_NAMES = ["full-disk", "full-disks", "old-secret", "dead-host"] as const;
+export const TROUBLE_NAMES = [
+  "dead-host",
+  "frozen-host",
+  "full-disk",
+  "old-secret",
+  "full-disks",
+  "failed-reopening",
+] as const;
 export type TroubleName = (typeof TROUBLE_NAMES)[number];
-export const POSITIONS = ["first", "second", "last"] as const;
 
 /** Its only row belongs to the troubled worker and has no lease, so its health shows what the region thinks of that host. */
 export const WITNESS_APP = "witness";
 /** Enough to serve and to write, but a restore needs the checkpoint's size plus 64 MiB. */
 const FREE_MEGABYTES = 60;
 const CREDENTIALS_VARIABLE = "AWS_SHARED_CREDENTIALS_FILE";
+const DAMAGING_DISK = new URL("./damaging-disk.preload.ts", import.meta.url);
 
-export interface TroubleOrder {
-  readonly name: TroubleName;
-  readonly position: (typeof POSITIONS)[number];
+/** Whether the troubled agent stops responding, rather than serving on. */
+export function isSilencing(name: TroubleName): boolean {
+  return name === "dead-host" || name === "frozen-host";
 }
 
 export class TroubledRegion {
   readonly name: TroubleName;
-  /** The workers, in the order of their turns. */
-  readonly line: readonly Host[];
   readonly troubled: readonly Host[];
   readonly healthy: readonly Host[];
   readonly #stage: Stage;
 
-  private constructor(stage: Stage, { name, position }: TroubleOrder, line: readonly Host[]) {
+  constructor(stage: Stage, name: TroubleName) {
+    const workers = stage.fleet.hosts(NEAR);
+    const strikesAll = name === "full-disks" || name === "failed-reopening";
     this.#stage = stage;
     this.name = name;
-    this.line = line;
-    this.troubled = line.filter((_, at) => name === "full-disks" || POSITIONS[at] === position);
-    this.healthy = line.filter((host) => !this.troubled.includes(host));
+    this.troubled = workers.filter((it) => strikesAll || it.name === APP_HOST);
+    this.healthy = workers.filter((it) => !this.troubled.includes(it));
   }
 
-  /** The agents take their turns in the reverse order of the publisher's election. */
-  static async choose(stage: Stage, order: TroubleOrder): Promise<TroubledRegion> {
-    const workers = stage.fleet.hosts(NEAR);
-    const byNode = new Map(await Promise.all(workers.map(async (it) => [(await it.digest()).node, it] as const)));
-    const line = rendezvous("border", [...byNode.keys()]).map((node) => must(byNode.get(node), "a worker"));
-    const region = new TroubledRegion(stage, order, line.toReversed());
-    stage.say(`the line is ${namesOf(region.line).join(", ")}; in trouble: ${namesOf(region.troubled).join(", ")}`);
-    return region;
-  }
-
-  /** The troubled workers whose agents keep running. */
-  get impaired(): readonly Host[] {
-    return this.name === "dead-host" ? [] : this.troubled;
-  }
-
-  /** The worker that dies in its turn. */
+  /** The worker that dies or freezes while the command runs. */
   get doomed(): Host | undefined {
-    return this.name === "dead-host" ? this.troubled[0] : undefined;
+    return isSilencing(this.name) ? this.troubled[0] : undefined;
   }
 
   async addWitnessRow(): Promise<void> {
@@ -66,9 +57,10 @@ export class TroubledRegion {
 
   /** Causes what is already wrong before the rollback. */
   async cause(): Promise<void> {
-    for (const host of this.impaired) {
-      if (this.name === "old-secret") await restartWithCredentials(host, outdatedCredentialsFor(host));
-      else host.fillDisk(FREE_MEGABYTES);
+    for (const host of this.troubled) {
+      if (this.name === "old-secret") await restartWith(host, { [CREDENTIALS_VARIABLE]: outdatedCredentialsFor(host) });
+      if (this.name === "failed-reopening") await restartOnDamagingDisk(host);
+      if (this.name === "full-disk" || this.name === "full-disks") host.fillDisk(FREE_MEGABYTES);
     }
   }
 
@@ -76,7 +68,9 @@ export class TroubledRegion {
   async repair(): Promise<void> {
     for (const host of this.troubled) {
       if (this.name === "dead-host") await this.#stage.boot(host);
-      else if (this.name === "old-secret") await restartWithCredentials(host, currentCredentials());
+      else if (this.name === "frozen-host") host.thaw();
+      else if (this.name === "old-secret") await restartWith(host, { [CREDENTIALS_VARIABLE]: currentCredentials() });
+      else if (this.name === "failed-reopening") rmSync(faultFileOf(host));
       else host.freeDisk();
     }
   }
@@ -98,7 +92,17 @@ function outdatedCredentialsFor({ dir }: Host): string {
   return file;
 }
 
-async function restartWithCredentials(host: Host, file: string): Promise<void> {
-  host.env = { ...host.env, [CREDENTIALS_VARIABLE]: file };
+function faultFileOf({ dir }: Host): string {
+  return join(dir, "damaging-disk");
+}
+
+async function restartOnDamagingDisk(host: Host): Promise<void> {
+  writeFileSync(faultFileOf(host), "");
+  const NODE_OPTIONS = `${host.env["NODE_OPTIONS"] ?? ""} --import=${DAMAGING_DISK.href}`;
+  await restartWith(host, { NODE_OPTIONS, DAMAGING_DISK_FILE: faultFileOf(host) });
+}
+
+async function restartWith(host: Host, env: Environment): Promise<void> {
+  host.env = { ...host.env, ...env };
   await host.restart();
 }

@@ -26,7 +26,9 @@ const FIRST_STEPS = {
 export const FLEETS = ["three-hosts", "two-regions", "ten-hosts"] as const;
 export type FleetName = (typeof FLEETS)[number];
 
-export const LAYOUTS: Readonly<Record<FleetName, Layout>> = {
+/** Only the rollback runs on `one-host`. */
+export const LAYOUTS: Readonly<Record<FleetName | "one-host", Layout>> = {
+  "one-host": { ...FIRST_STEPS, options: { ...THREE_HOSTS, hosts: { [NEAR]: 1 } }, cases: [], withoutApp: [] },
   "three-hosts": { ...FIRST_STEPS, options: THREE_HOSTS },
   "two-regions": { ...FIRST_STEPS, options: TWO_REGIONS },
   "ten-hosts": {

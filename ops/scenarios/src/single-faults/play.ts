@@ -23,6 +23,7 @@ const STATUS_AFTER_MS = 15_000;
 const UNKNOWN_MAX_MS = 30_000;
 
 export interface TableOrder extends StageOrder {
+  readonly fleet: Run["fleet"];
   readonly chosen: readonly string[];
   /** The files that get the raw results after each case. */
   readonly files: readonly string[];

@@ -16,7 +16,7 @@ const HAPROXY_RESOLVERS = 2;
 const EXAMPLE_PORT = 8004;
 
 export interface StageOrder {
-  readonly fleet: Run["fleet"];
+  readonly fleet: keyof typeof LAYOUTS;
   readonly release: Run["release"];
   /** The directory of the last release, if the fleet begins with it. */
   readonly lastRelease?: string;

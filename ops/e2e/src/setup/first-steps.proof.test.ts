@@ -2,6 +2,7 @@
 import { needs, needsAll, thisPartOf } from "@patina/base/testing";
 import { needsSystemdHosts } from "@patina/testkit";
 import { expect, test } from "vitest";
+import { expectSmoothRollback } from "../testing/debian-rollback.ts";
 import { DebianSite, presentPackage, SETTLES_WITHIN_MS, withOwnBucket } from "../testing/debian-site.ts";
 import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.ts";
 
@@ -11,6 +12,7 @@ const COMMANDS_MAX = 11;
 /** The secret has the characters that an environment file must escape. */
 const KEYS = { AWS_ACCESS_KEY_ID: "first-steps", AWS_SECRET_ACCESS_KEY: 'a$b"c\\d#e`f/g+h' };
 const PROXY = "http://iad-1.internal:8000/";
+const IAD = ["iad-1", "iad-2", "iad-3"];
 const BOTH_MACHINES = /started +iad-2[^]*started +fra-1/;
 
 let site: DebianSite;
@@ -106,9 +108,14 @@ test.for(thisPartOf(["bookworm", "trixie"] as const))(
     // HAProxy's main process stays root, and its child serves the requests.
     const uids = await site.host("iad-1").run("for pid in $(pidof haproxy); do grep ^Uid /proc/$pid/status; done");
     expect(uids).toMatch(/^Uid:\s+[1-9]/m);
+    await expectSmoothRollback(site, { region: "iad", workers: IAD, proxy: PROXY });
     await site.expectNoFailedRequest(PROXY, async () => follow(ROUTERS));
     await follow(SECOND_REGION, BOTH_MACHINES, /Welcome to nginx/, /global +4 of 4/);
     expect(await site.run("find . -name '*.machine'")).toBe("");
+
+    // The proxy's only machine now runs in `fra`, which is a region of one host.
+    for (const region of ["iad", "fra"])
+      await expectSmoothRollback(site, { region, workers: [...IAD, "fra-1"], proxy: PROXY });
 
     await site.host("iad-2").run("systemctl start nginx");
     await useSharedHost();

@@ -10,7 +10,7 @@ const OWNERS = /^packages\/(replication|database)\/|^packages\/base\/src\/replic
 const SIGNALS: readonly (readonly [signal: RegExp, readers?: RegExp])[] = [
   [/\.hasSynced$|freshness\.(isStuck|isUneven)$|database\.isComplete$/],
   // They compare the two sides of an event, or emit it.
-  [/freshness\.staleSinceMs$/, /\/(telemetry\/src\/log|worker-view|restore-turns)\.ts$/],
+  [/freshness\.staleSinceMs$/, /\/(telemetry\/src\/log|worker-view|restore-view)\.ts$/],
   // They skip a write that would fail, or explain why it did.
   [/\.refusesWrites$/, /\/(database-upkeep|own-registrars|lease-findings)\.ts$/],
   // One supplies the signal, and the other times the outage.

@@ -75,5 +75,4 @@ export {
 } from "./rewrite/decide.ts";
 export { S3_LIMITS } from "./store/open-store.ts";
 export { oldestKeptGeneration } from "./salvage/leases.ts";
-export { isOutage } from "@patina/checkpoint";
 export { salvageRowsOfKeyRepair } from "./salvage/repaired-keys.ts";

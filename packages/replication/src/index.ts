@@ -20,7 +20,7 @@ export {
   outlookOf,
   progressForPeers,
 } from "./switch/outlook.ts";
-export type { OwnProgress, Peer, PollAnswer, PollResponse } from "./switch/peers.ts";
+export type { OwnProgress, PollAnswer, PollResponse } from "./switch/peers.ts";
 export type { Outlook, Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./switch/protocol.ts";
 export { NEXT_STAGES, pendingOf, type Restore } from "./switch/stages.ts";
 export { initialSwitchState, type StartFacts } from "./switch/initial-state.ts";

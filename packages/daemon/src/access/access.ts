@@ -288,7 +288,7 @@ export class Access implements AccessPort {
 }
 
 /** Throws `config-invalid` if the API is to reject unknown callers, although the members have no certificates. */
-export function assertAccessEnforceable({ api }: DaemonConfig, hasCertificates: boolean): void {
+function assertAccessEnforceable({ api }: DaemonConfig, hasCertificates: boolean): void {
   if (hasCertificates || api.access !== "enforce") return;
   throw new AppError("config-invalid", "api.access: members without certificates cannot prove who they are", {
     hint: "Set [gossip.tls] and gossip.keyring, or leave api.access out where something else protects the network.",

@@ -143,6 +143,9 @@ test("checkpoints", async () => {
   const ofOne = [API.getCheckpoint, API.verifyCheckpoint, API.drillCheckpoint, API.countBeyondCheckpoint];
   for (const route of [...ofOne, API.previewRestore]) await worker.call(route, { path: { id } });
   await worker.call(API.checkRestore, { body: { checkpoint: id, bytes: 1 } });
+  await worker.call(API.stageRestore, { body: { generation: 2, checkpoint: id } });
+  await worker.call(API.discardRestoreStage, { path: { checkpoint: id } });
+  await worker.call(API.listUnsavedRows);
   const ofAll = [API.listCheckpoints, API.listCheckpointNotes, API.probeStore, API.checkGeneration];
   await worker.call(API.stepStoreMove, { body: { step: "switch", store: fleet.checkpoints } });
   for (const wrong of [{ store: "" }, { store: fleet.checkpoints, key: "no key" }])

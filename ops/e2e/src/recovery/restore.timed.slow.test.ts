@@ -195,7 +195,8 @@ describe("a restore", () => {
     const id = await checkpointAt("iad-1");
     await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);
     await patina("region", "rollback", "--region", "iad", "--to", id);
-    expect(await patina("members", "--region", "iad")).toContain("unheard");
+    const members = async (): Promise<string> => patina("members", "--region", "iad");
+    await until("the other side is listed as lost", async () => /(dead|unheard) .* iad-\d\n/.test(await members()));
     expect((await fleet.patina(...RESTORE)).stderr).toContain("iad is running (iad-1, iad-2)");
     await fleet.heal();
     await fleet.untilEqual("iad");

@@ -87,7 +87,8 @@ export class AgentProcess {
   /** Returns the restore that the start has applied, but has had to withdraw, if any. */
   async #startFirst(): Promise<StartFacts<StoredRestore>["withdrawn"]> {
     try {
-      return void (await this.#open(undefined));
+      await this.#open(undefined);
+      return undefined;
     } catch (thrown) {
       const { nodeDir } = this.#program;
       const { quarantine, restore } = this.#adoptedAtStart ?? {};

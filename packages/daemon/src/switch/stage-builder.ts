@@ -2,7 +2,7 @@
 import { ownershipEvidenceOf, type PlannedRestore, type Say, type Stage, type StoreLocation } from "@patina/backup";
 import { must } from "@patina/base";
 import { type Claimant, type CurrentGeneration, discardStages } from "@patina/checkpoint";
-import { OneShotProcess, systemNow } from "@patina/system";
+import { hostNow, OneShotProcess, systemNow } from "@patina/system";
 import type { DaemonParts } from "../daemon-parts.ts";
 
 export type StageTarget = { readonly plan: PlannedRestore } | { readonly restore: CurrentGeneration };
@@ -68,7 +68,7 @@ function requestOf(parts: DaemonParts, target: StageTarget): StageRequest {
     claimant: ownershipEvidenceOf(security?.credentials),
     seeds: config.gossip.seeds.filter((seed) => seed !== (config.gossip.advertise ?? config.gossip.address)),
     bootstrap: config.checkpoint?.bootstrap ?? true,
-    clockAheadMs: systemNow().wallMs - Date.now(),
+    clockAheadMs: systemNow().wallMs - hostNow().wallMs,
     schemaSql: schemaFiles.tryReadAndParse().sql,
   };
 }

@@ -4,7 +4,7 @@ import { openStore, salvageRowsOfKeyRepair, type Say, stageGeneration, stagePlan
 import { must } from "@patina/base";
 import { checkOwnership, DATABASE_FILE, foreignStoreError } from "@patina/checkpoint";
 import { openImage } from "@patina/database";
-import { serveOneRequest } from "@patina/system";
+import { hostNow, serveOneRequest } from "@patina/system";
 import type { StageRequest, StageResult } from "./stage-builder.ts";
 
 async function buildStage(request: StageRequest): Promise<StageResult> {
@@ -12,7 +12,7 @@ async function buildStage(request: StageRequest): Promise<StageResult> {
   const objects = await openStore(location, { isForAgent: true, patience: "short" });
   const logLines: Parameters<Say>[] = [];
   const say: Say = (...line) => void logLines.push(line);
-  const start = { ...request, objects, say, wallMs: () => Date.now() + clockAheadMs };
+  const start = { ...request, objects, say, wallMs: () => hostNow().wallMs + clockAheadMs };
   if ((await checkOwnership(objects, cluster, claimant)) === "foreign") throw foreignStoreError(objects, cluster);
   const stage =
     "plan" in target

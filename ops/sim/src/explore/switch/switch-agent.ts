@@ -127,7 +127,10 @@ function swap(agent: Agent, { generation }: Restore): void {
 
 /** Lets one tick pass. */
 export function advance(agent: Agent, world: Surroundings): void {
-  if (agent.state === undefined) return void (agent.isDead ?? start(agent, world));
+  if (agent.state === undefined) {
+    if (agent.isDead === undefined) start(agent, world);
+    return;
+  }
   for (const job of [...agent.jobs]) {
     const ended = work(agent, world, job);
     if (ended === undefined || !agent.jobs.includes(job)) continue;

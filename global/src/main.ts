@@ -5,6 +5,7 @@
  */
 import { checkFeatureFiles, Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { INDEX_TABLES } from "@patina/router";
+import { readAuthorities } from "@patina/security";
 import { globalConfigSchema } from "./config.ts";
 import * as features from "./features.ts";
 import { GlobalTier, type Handover } from "./global-tier.ts";
@@ -21,7 +22,10 @@ await runProgram({
     // `derivedTables` keeps clients from writing to the index with SQL.
     const tier = { role: "global", schemaSql, derivedTables: INDEX_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
-    const checkFiles = async () => checkFeatureFiles(Object.values(features), config);
+    const checkFiles = async (): Promise<void> => {
+      if (config.borders.authorities !== undefined) await readAuthorities(config.borders.authorities);
+      await checkFeatureFiles(Object.values(features), config);
+    };
     const options = { config, checkFiles, tier, version: releaseVersion(), notifySocket };
     const handover: Handover = {};
     return {

@@ -1,5 +1,5 @@
 /** What agents serve, refuse and report while they cannot switch to restored data, and how they follow afterwards. */
-import { rmSync, writeFileSync } from "node:fs";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { API } from "@patina/contract";
 import { SWITCH_LIMITS } from "@patina/replication";
@@ -149,4 +149,22 @@ describe.each([0, 1])("three workers with %i routers", (routers) => {
     await expect.poll(async () => endpointsAt(fleet.host("iad-1"), "late"), SOON).toBe(hosts.length);
     await expectAllToFollow(generation);
   }, 600_000);
+});
+
+test("a router without its directory of regional CAs refuses a rollback, and survives a forced one", async () => {
+  await Fleet.with({ hosts: { global: 1, iad: 1 }, machines: 0 }, async (fleet) => {
+    const router = fleet.host("global-1");
+    const { pid } = router;
+    const { id } = await router.client.call(API.createCheckpoint);
+    const rollBack = async (...flags: string[]): Promise<CommandResult> =>
+      fleet.patina("region", "rollback", "--global", "--to", id, ...flags);
+    const dir = join(router.etc, "tls", "regions");
+    renameSync(dir, `${dir}.away`);
+    expect((await rollBack()).stderr).toContain("agents-cannot-restore");
+    await rollBack("--force");
+    expect(await findingAt(router, "blocked-restore")).toContain(dir);
+    renameSync(`${dir}.away`, dir);
+    await expect.poll(async () => generationAt(router), SOON).toBe(2);
+    expect(router.pid).toBe(pid);
+  });
 });

@@ -128,9 +128,12 @@ test("routers switch in the same way, and deny no app that the restored index la
     const { id } = await fleet.client("global-1").call(API.createCheckpoint);
     for (const app of APPS) await fleet.machines.spread(app, 1, fleet.hosts("iad"));
     await untilListed(fleet);
+    await outputOf(fleet.patina("switch", "off", "feature", "hedge"));
     const rollingBack = outputOf(fleet.patina("region", "rollback", "--global", "--to", id));
     const results = await lookupsDuring(fleet.hosts(), rollingBack);
     expect(results.filter((it) => it !== "unknown")).toEqual(["found passing"]);
     await untilListed(fleet);
+    for (const { client } of fleet.hosts("global"))
+      expect((await client.call(API.getSwitches)).features).toEqual(["hedge"]);
   });
 });

@@ -10,7 +10,7 @@ import type { Say } from "./start-options.ts";
  * `silent.json` is left behind, because an agent that switches late may have listed the running peers that switched
  * before it.
  */
-const SMALL_FILES = ["node.json", "peers.json", "routers.json"];
+const SMALL_FILES = ["node.json", "peers.json", "routers.json", "switches.json"];
 
 /** Both directories have all files afterwards, so either may end up as the live one. Safe to repeat. */
 export async function keepOwnFiles(from: string, to: string, say: Say, { startsEmpty = false } = {}): Promise<void> {

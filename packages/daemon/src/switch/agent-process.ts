@@ -16,6 +16,7 @@ import { Frontend } from "../listeners/frontend.ts";
 import type { Timekeeper } from "../time/timekeeper.ts";
 import { surviveClosedDatabases } from "./late-errors.ts";
 import type { ProcessLink, Reopening } from "./process-link.ts";
+import { assertStillWritable } from "./reopening-check.ts";
 import { causeOf, type StoredRestore, storedRestoreOf, SwitchDriver } from "./switch-driver.ts";
 
 export interface Stoppable {
@@ -125,9 +126,12 @@ export class AgentProcess {
   async #reopen(stage: Stage, restore: StoredRestore): Promise<string | undefined> {
     const driver = must(this.#driver, "a started agent");
     const { database, driver: replication, log, assertCouldReopen } = must(this.#parts, "an agent");
-    const obstacle = await assertCouldReopen().catch(causeOf);
-    if (obstacle !== undefined) return obstacle;
     const { nodeDir } = this.#program;
+    const obstacle = await Promise.all([assertCouldReopen(), assertStillWritable(nodeDir)]).then(
+      () => undefined,
+      causeOf,
+    );
+    if (obstacle !== undefined) return obstacle;
     const { generation } = database.cluster;
     const wasCurrent = replication.replica.may("serve");
     const beganMs = monotonicMs();

@@ -4,6 +4,7 @@
  * users' data.
  */
 import type { Hlc, RowWrite, SqlValue } from "@patina/base";
+import { removedNodes } from "@patina/endpoints";
 import type { Select } from "./copy-source.ts";
 import { commitRows, type Editor, withConnection, withDatabase } from "./image-access.ts";
 import type { SalvagedRow } from "./files/salvaged-row.ts";
@@ -151,8 +152,11 @@ export function writeCarriedState(path: string, state: CarriedState, { node, wal
   );
   const write = (database: ReplicatedDatabase): SalvagedRow[] => {
     commitRows(database, wallMs, records);
-    // The restore has brought back the rows that the removal deleted.
-    for (const worker of removed) commitRows(database, wallMs, deletionsForRemovedWorker(database, worker));
+    // The restore has brought back the rows that the removal deleted, and the members that it evicted.
+    for (const worker of removed) {
+      const evictions = removedNodes(database.orders.of(worker)).flatMap((it) => database.members.eviction(it) ?? []);
+      commitRows(database, wallMs, [...deletionsForRemovedWorker(database, worker), ...evictions]);
+    }
     try {
       if (droppedRowsFrom !== undefined)
         withConnection(droppedRowsFrom, (former) => database.droppedRows.saveCopiesFrom(former));

@@ -39,7 +39,9 @@ const recordsAt = (host: number): string[] =>
  * Does what the restore command does up to the commit: reads the first host, and restamps its records in a database that
  * lacks them. The result commits the restore.
  */
-async function readRecords({ isOf070 = false, running = [1, 2] } = {}): Promise<() => Promise<void>> {
+async function readRecords({ isOf070 = false, running = [1, 2], members = [] as string[] } = {}): Promise<
+  () => Promise<void>
+> {
   const read = (sql: string): RowWrite["values"][] => {
     const db = new Database(region.pathOf(1));
     const rows = db.prepare(sql).safeIntegers(true).all() as RowWrite["values"][];
@@ -49,7 +51,7 @@ async function readRecords({ isOf070 = false, running = [1, 2] } = {}): Promise<
   const wallMs = (region.nowMs += 1000);
   const orders = read(`SELECT worker, kind, active, detail, min(at, ${wallMs}) AS at FROM ${ORDERS.rows}`);
   const tokens = read(`SELECT id, hash FROM ${TOKENS.rows}`);
-  const state = { members: new Set<string>(), isCopy: false, events: [eventRow("event/restore", String(wallMs))] };
+  const state = { members: new Set(members), isCopy: false, events: [eventRow("event/restore", String(wallMs))] };
   region.at(COMMAND, () => undefined);
   prepareNextGeneration(region.pathOf(COMMAND), { ...state, orders, tokens, node: newNodeId(), wallMs });
   const copied = region.at(1, (database) => ({
@@ -160,16 +162,19 @@ test("a token does not return once the new generation has forgotten its deletion
   expect(recordsAt(2)).not.toContain("revoked");
 });
 
-test("a late removal of a worker deletes the rows that the restore has brought back", async () => {
+test("a late removal of a worker deletes the rows and evicts the member that the restore has brought back", async () => {
   const rowOf = (worker: string): RowWrite => ({ table: "t", values: { id: worker, worker } });
-  region.write(COMMAND, rowOf("w9"), put("other"));
-  await rollBack();
+  const member = { table: "_patina_members", values: { node: nodeOf(9), db: "9".repeat(16), evicted: 0n } };
+  region.write(COMMAND, rowOf("w9"), put("other"), member);
+  await rollBack({ members: [nodeOf(9)] });
+  expect(region.at(COMMAND, ({ members }) => members.roster())).toContain(nodeOf(9));
   region.write(
     1,
     region.at(1, ({ orders }) => orders.buildWrite("w9", "removal", region.nowMs, [nodeOf(9)])),
   );
   await region.start(1);
   expect(queryImage(region.pathOf(1), "SELECT id FROM t")).toEqual([["other"]]);
+  expect(region.at(1, ({ members }) => members.evicted())).toContain(nodeOf(9));
 });
 
 test("the new database is not written if nothing is late, or if the old one is unreadable", async () => {

@@ -103,7 +103,7 @@ async function person(): Promise<string[]> {
 const restoring = (command: string, cluster: string, action: string, ...args: readonly string[]): Case => ({
   command,
   given: async () => withMistake(cluster, ...args),
-  plan: /restart/,
+  plan: /switch (its 1 running agent|all its agents) to/,
   event: [cluster, action],
   after: afterRestart,
 });

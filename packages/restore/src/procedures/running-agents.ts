@@ -93,6 +93,6 @@ export async function triggerGenerationCheck({ api }: FleetAgent, signal: AbortS
 /** Lists agents for a message, as in "a, b, c, d, e and 2 more". */
 export function namesOf(agents: readonly FleetAgent[]): string {
   const more = agents.length > NAMED_MAX ? ` and ${agents.length - NAMED_MAX} more` : "";
-  const names = agents.slice(0, NAMED_MAX).map(({ name }) => name);
-  return names.join(", ") + more;
+  const names = agents.map(({ name }) => name).sort();
+  return names.slice(0, NAMED_MAX).join(", ") + more;
 }

@@ -12,14 +12,7 @@ export type { AgentEvent, AgentTimer, Effect, Input, MemberInput, RefusedInput, 
 export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.ts";
 export { FRESH, type Freshness } from "./freshness/verdict.ts";
 export { SWITCH_LIMITS } from "./switch/limits.ts";
-export {
-  awaitsHandover,
-  isPresumedAlive,
-  knowsWhetherBehind,
-  NO_RESTORE,
-  outlookOf,
-  progressForPeers,
-} from "./switch/outlook.ts";
+export { isPresumedAlive, knowsWhetherBehind, NO_RESTORE, outlookOf, progressForPeers } from "./switch/outlook.ts";
 export type { OwnProgress, PollAnswer, PollResponse } from "./switch/peers.ts";
 export type { Outlook, Plan, SwitchEffect, SwitchFacts, SwitchInput, SwitchState } from "./switch/protocol.ts";
 export { NEXT_STAGES, pendingOf, type Restore } from "./switch/stages.ts";

@@ -6,7 +6,6 @@ import { AppError, asAppError, must, unreachable } from "@patina/base";
 import type { CurrentGeneration } from "@patina/checkpoint";
 import type { Member } from "@patina/membership";
 import {
-  awaitsHandover,
   isPresumedAlive,
   knowsWhetherBehind,
   type Outlook,
@@ -69,8 +68,6 @@ export class SwitchDriver {
   #built: Stage | AppError | undefined;
   #timer: NodeJS.Timeout | undefined;
   #reopened: Promise<void> | undefined;
-  /** When the latest switch began. Undefined once the next agent has its clients. */
-  #switchBeganMs: number | undefined;
   #decidedMs = 0;
   #isClosed = false;
 
@@ -156,21 +153,11 @@ export class SwitchDriver {
     if (state.stage.name !== before.name || input.kind === "switched") this.#logStage();
     const outlook = outlookOf(state, nowMs);
     if (this.#isAttached) this.#parts.driver.restore.apply(outlook, this.#polledPeers(nowMs));
-    this.#options.onDecided(outlook, this.#endsPause(nowMs));
+    this.#options.onDecided(outlook, input.kind === "switched");
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.handle({ kind: "tick" }), this.#switch.tickMs).unref();
     this.#decidedMs = nowMs;
     this.#ended.emit("decision");
-  }
-
-  /** True once for each switch, when the next agent may get the clients. */
-  #endsPause(nowMs: number): boolean {
-    const beganMs = this.#switchBeganMs;
-    if (beganMs === undefined || this.state.stage.name === "switching") return false;
-    const carriesLeases = this.#handover?.areLeasesKept === true && this.#handover.leases.length > 0;
-    if (carriesLeases && awaitsHandover(this.state, beganMs, nowMs)) return false;
-    this.#switchBeganMs = undefined;
-    return true;
   }
 
   #polledPeers(nowMs: number) {
@@ -242,7 +229,6 @@ export class SwitchDriver {
   async #reopen(restore: StoredRestore): Promise<void> {
     const stage = must(this.#built instanceof AppError ? undefined : this.#built, "a stage");
     const areLeasesKept = restore.operatorRestore?.keepLeased === true;
-    this.#switchBeganMs = monotonicMs();
     this.#handover = { leases: liveLeasesOf(this.#parts, restore.running), areLeasesKept };
     this.handle({ kind: "switched", cause: await this.#options.reopen(stage, restore) });
   }

@@ -6,8 +6,6 @@ export const SWITCH_LIMITS = {
   blockedMs: 120_000,
   /** The longest time after a switch in which an app that the replica lacks is unknown rather than absent. */
   settleMs: 10_000,
-  /** From the start of a switch, how long clients may wait for the leased rows that the peers are carrying over. */
-  handoverMs: 2000,
   /** The time that a writer gets to repair its rows after it has reconnected. */
   rewriteMs: 3000,
   /** How long a poll of a peer may take. After the same time without an answer from the store, peers are believed. */

@@ -1,6 +1,6 @@
 /** Derives from the state of a switch what the rest of the agent, and its peers, see of it. */
 import { SWITCH_LIMITS } from "./limits.ts";
-import { isKeepingPace, isOverdue, isTakingPart, type OwnProgress, type Peer } from "./peers.ts";
+import { isOverdue, isTakingPart, type OwnProgress, type Peer } from "./peers.ts";
 import type { Outlook, SwitchState } from "./protocol.ts";
 import { type Pending, pendingOf, type Restore, type Stage } from "./stages.ts";
 
@@ -32,16 +32,6 @@ export function isLeftBehind({ stage }: State): boolean {
 export function knowsWhetherBehind({ stage, pollAtMs, sightings }: State, nowMs: number): boolean {
   const hasPolledPeers = Object.keys(pollAtMs).every((node) => node in sightings);
   return hasPolledPeers && (stage.name !== "asking" || mayBelievePeers(stage, nowMs));
-}
-
-/**
- * Whether an agent that has just switched should keep its clients waiting. The restored database has the peers' leased
- * rows as they were before the stages were built, so its lists would go back in time until each peer has reconnected.
- */
-export function awaitsHandover({ stage, sightings }: State, beganMs: number, nowMs: number): boolean {
-  if (stage.name !== "settling" || nowMs - beganMs >= SWITCH_LIMITS.handoverMs) return false;
-  // A peer's sighting ends as soon as this agent has caught up with it.
-  return stage.running.some((node) => isKeepingPace(sightings[node]));
 }
 
 /** The store gets the first word, unless it fails or is slow. */

@@ -1,6 +1,6 @@
 /**
  * Two generations cannot gossip, so agents poll each other during a restore. A poll also makes an unaware peer look at
- * its store. This file chooses whom to poll, and interprets the answers. No switch ever waits for one.
+ * its store. This file chooses whom to poll, and interprets the answers. No agent ever waits for one.
  */
 import { isUpFor, type MemberState } from "@patina/base";
 import { SWITCH_LIMITS } from "./limits.ts";
@@ -85,12 +85,6 @@ export function isAfter(peer: Sighting | undefined, generation: number): boolean
 /** Whether the peer has said that it cannot follow. */
 export function isStuck(peer: Sighting | undefined): boolean {
   return peer?.progress === "blocked" || peer?.progress === "unconfirmed";
-}
-
-/** Whether the peer has switched, is reopening, or is just about to. One that has to stage or restart first is not. */
-export function isKeepingPace(peer: Sighting | undefined): boolean {
-  if (peer?.progress === "exited") return peer.hasResponded && !peer.isRestarting;
-  return peer?.progress === "serving";
 }
 
 /** Whether the peer has missed the whole switch, as a host does that died just before the commit. */

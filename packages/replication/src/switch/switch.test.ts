@@ -3,7 +3,7 @@ import type { MemberState } from "@patina/base";
 import { expect, test } from "vitest";
 import { initialSwitchState } from "./initial-state.ts";
 import { SWITCH_LIMITS } from "./limits.ts";
-import { awaitsHandover, isPresumedAlive, knowsWhetherBehind, outlookOf } from "./outlook.ts";
+import { isPresumedAlive, knowsWhetherBehind, outlookOf } from "./outlook.ts";
 import type { PollAnswer } from "./peers.ts";
 import type { Plan, SwitchFacts, SwitchInput } from "./protocol.ts";
 import type { Restore } from "./stages.ts";
@@ -21,10 +21,6 @@ class AgentA {
 
   get knowsWhetherBehind(): boolean {
     return knowsWhetherBehind(this.#switch.state, this.nowMs);
-  }
-
-  get awaitsHandover(): boolean {
-    return awaitsHandover(this.#switch.state, 0, this.nowMs);
   }
 
   get stage(): string {
@@ -81,28 +77,6 @@ test("a stage is used only by the record that names its checkpoint", () => {
     expect(agent.built()).toEqual([]);
     expect(agent.on({ kind: "read", restore: RESTORE })).toEqual(effects);
   }
-});
-
-test("clients wait for the leased rows of the peers that switch too, until they arrive or the limit passes", () => {
-  const [prompt, slow] = [switched(), switched()];
-  for (const agent of [prompt, slow]) agent.polled({ generation: 2, progress: "starting" });
-  expect([prompt.awaitsHandover, slow.awaitsHandover]).toEqual([true, true]);
-  prompt.facts = { ...prompt.facts, peers: peers("alive", true), writers: "leases" };
-  prompt.after(50);
-  slow.after(SWITCH_LIMITS.handoverMs);
-  expect([prompt.stage, prompt.awaitsHandover, slow.awaitsHandover]).toEqual(["settling", false, false]);
-});
-
-test.each<PollAnswer>([
-  "silent",
-  "exited",
-  { generation: 1, progress: "blocked" },
-  { generation: 1, progress: "unconfirmed" },
-  { generation: 1, progress: "downloading" },
-])("no client waits for the leased rows of a peer whose poll ends with %j", (answer) => {
-  const agent = switched();
-  agent.polled(answer);
-  expect(agent.awaitsHandover).toBe(false);
 });
 
 test("a second command cannot take the stage of one that is still waiting for it", () => {

@@ -4,7 +4,7 @@
  *
  * 1. Only the store's record replaces data. A stage changes nothing, and may be deleted at any time.
  * 2. An agent closes its database only when it has a finished stage for that record.
- * 3. No agent waits for another before it switches.
+ * 3. No agent waits for another.
  */
 import { assert, isUpFor, unreachable } from "@patina/base";
 import { judgeHearsay } from "./hearsay.ts";

@@ -111,6 +111,8 @@ describe.each([
     region.write(1, order("", "local-app/old", false), order("", "local-app/new"), drain("contested"));
     region.replicate(1, 2);
     region.write(2, resume("contested"), drain("reversed"));
+    // Timestamps that are far ahead only count writes. Without this one, the two hosts would tie.
+    region.write(1, put("earlier"));
     region.write(1, resume("reversed"));
     expect(await converge()).toEqual(["drain drained", "event/new", "local-app/new ", "new"]);
     expect(region.at(1, (database) => database.highWater())).toBeLessThan(hlcFromMs(region.nowMs + 1000));

@@ -1,5 +1,6 @@
 /** Measures one rollback, and prints its timeline on stderr. */
 import { setTimeout as delay } from "node:timers/promises";
+import { EXIT } from "@patina/base";
 import { highestRecordedGeneration, openObjectStore } from "@patina/checkpoint";
 import { expectThat, type Fleet, type Host, startPatina, until } from "@patina/testkit";
 import { Probes } from "./probes.ts";
@@ -8,8 +9,6 @@ import { REGION, WITHIN_MS } from "./region.ts";
 const LOOK_EVERY_MS = 10;
 /** The probes outlast the command by this time, to see whether a worker returns to the bad data. */
 const AFTERWARDS_MS = 5000;
-/** The exit status of `agent-unreachable`. */
-const NOT_BACK_STATUS = 4;
 
 /** The times are in seconds. */
 export interface Round {
@@ -72,7 +71,7 @@ async function runRollback(
     doomed?.freeze();
   }
   const endedMs = performance.now();
-  const isAsExpected = status === (doomed === undefined ? 0 : NOT_BACK_STATUS);
+  const isAsExpected = status === (doomed === undefined ? EXIT.ok : EXIT.unreachable);
   expectThat(isAsExpected && commitMs !== undefined, `the rollback has exited with ${status}:\n${command.output()}`);
   return { commitMs, endedMs, lines: [...lines, [commitMs, "(commit)"], [endedMs, "(the command exits)"]] };
 }

@@ -185,7 +185,8 @@ describe("in a browser", needs("chromium"), () => {
   test("the timeline has that restore and the changed apps", async () => {
     await page.keyboard.type("gt");
     await expectTitle(/What changed in the last hour/);
-    await expectText(/restore\s+[^]*change\s+ads-\d+\s+1 started[^]*\d+ more changes/);
+    // syd, whose history has survived its restore, has two machines of each app. The other regions have one.
+    await expectText(/restore\s+[^]*change\s+ads-\d+\s+[12] started[^]*\d+ more changes/);
     await inspect("timeline");
     await page.click("button >> text=Operations");
     await page.click("text=Last day");

@@ -78,7 +78,7 @@ test("through a tunnel, a cluster that runs out of reach is neither restored nor
     [4, expect.stringContaining("cannot reach region fra, which may still be running")],
     [2, expect.stringContaining("it responds to the routers")],
     [4, expect.stringContaining("cannot reach fra, which may still be running")],
-    [0, expect.stringContaining("restart 1 agent that this host cannot reach and that may be RUNNING")],
+    [0, expect.stringContaining("switch 1 agent that this host cannot reach and that may be RUNNING")],
   ]);
   expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null, takes_turns: true });
 });

@@ -54,7 +54,7 @@ class AgentA {
   }
 }
 
-function peers(state: MemberState, isCaughtUp: boolean): SwitchFacts["peers"] {
+function peers(state: MemberState | undefined, isCaughtUp: boolean): SwitchFacts["peers"] {
   return ["b", "c"].map((node) => ({ node, state, isCaughtUp }));
 }
 
@@ -77,6 +77,18 @@ test("a stage is used only by the record that names its checkpoint", () => {
     expect(agent.built()).toEqual([]);
     expect(agent.on({ kind: "read", restore: RESTORE })).toEqual(effects);
   }
+});
+
+test("an agent is settling even if its gossip has yet to report the peers, until they have caught up or are absent", () => {
+  const [reconnected, alone] = [staging(), staging()];
+  for (const agent of [reconnected, alone]) {
+    agent.facts = { ...agent.facts, peers: peers(undefined, false) };
+    expect(switched(agent).outlook.isSettling).toBe(true);
+  }
+  reconnected.facts = { ...reconnected.facts, peers: peers("alive", true) };
+  reconnected.after(50);
+  alone.polled("silent");
+  expect([reconnected.stage, alone.stage]).toEqual(["current", "current"]);
 });
 
 test("a second command cannot take the stage of one that is still waiting for it", () => {

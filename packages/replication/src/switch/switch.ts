@@ -244,6 +244,8 @@ export class Switch<R extends Restore, P extends Plan> {
     const isPeerAwaited = peers.some(({ node, state: byGossip, isCaughtUp }) => {
       const sighting = state.sightings[node];
       if (!running.has(node) || isCaughtUp || isStuck(sighting) || isAbsent(sighting, nowMs)) return false;
+      // The new agent's gossip may not have reported any member yet.
+      if (byGossip === undefined) return true;
       return isUpFor("presence", byGossip) || (sighting && isTakingPart(sighting, state.generation, nowMs));
     });
     const isAwaiting = isPeerAwaited || writers === "leases";

@@ -2,11 +2,13 @@
  * What clients connect to: the listening ports and the DNS thread. They belong to the process, and stay open while its
  * agent closes one database and opens another. Each agent reaches them through its `Listeners`.
  */
+import type { Outlook } from "@patina/replication";
 
 /** An agent's side of the frontend. */
 export interface Tenant {
   resume(): void;
-  holdWrites(holds: boolean): void;
+  /** `wasAccepting` says whether the agent has accepted writes until now. */
+  holdWrites(holds: boolean, wasAccepting: boolean): void;
   hold(): Promise<void>;
 }
 
@@ -19,15 +21,13 @@ export class Frontend {
   /** The agent that has started last, unless it has stopped. */
   #tenant: Tenant | undefined;
   #holdsWrites = false;
+  #acceptsWrites = true;
 
-  /** While this is set, a client's write waits for the next agent, and reaches the present one only after a limit. */
-  get holdsWrites(): boolean {
-    return this.#holdsWrites;
-  }
-
-  set holdsWrites(holds: boolean) {
-    this.#holdsWrites = holds;
-    this.#tenant?.holdWrites(holds);
+  /** While a switch is imminent, a client's write waits for the next agent, and reaches this one only after a limit. */
+  follow({ isSwitching, isImminent }: Pick<Outlook, "isSwitching" | "isImminent">): void {
+    this.#holdsWrites = isImminent;
+    this.#tenant?.holdWrites(isImminent, this.#acceptsWrites);
+    this.#acceptsWrites = !isSwitching;
   }
 
   /** Makes new requests wait, and resolves when the running ones have ended or had their time. The agent stops next. */
@@ -37,7 +37,7 @@ export class Frontend {
 
   /** Passes all clients to the agent that has started since `hold`. An agent whose start failed never gets one. */
   resume(): void {
-    this.#tenant?.holdWrites(this.#holdsWrites);
+    this.#tenant?.holdWrites(this.#holdsWrites, this.#acceptsWrites);
     this.#tenant?.resume();
   }
 

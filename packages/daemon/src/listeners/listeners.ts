@@ -133,8 +133,9 @@ export class Listeners implements Tenant {
     for (const [port, service] of this.#ports) port.open(service);
   }
 
-  holdWrites(holds: boolean): void {
-    this.#lastWrites = holds ? (this.#lastWrites ?? this.#watchRunning(["write"], LAST_WRITES_MS)) : undefined;
+  holdWrites(holds: boolean, wasAccepting: boolean): void {
+    if (!holds) this.#lastWrites = undefined;
+    else if (wasAccepting) this.#lastWrites ??= this.#watchRunning(["write"], LAST_WRITES_MS);
     for (const port of this.#ports.keys()) port.holdWrites(holds);
   }
 

@@ -67,8 +67,8 @@ export class AgentProcess {
     const state = initialSwitchState(facts, monotonicMs());
     const driver = new SwitchDriver(state, parts, {
       reopen: async (stage, restore) => it.#reopen(stage, restore),
-      onDecided: ({ isImminent }, hasReopened) => {
-        it.#frontend.holdsWrites = isImminent;
+      onDecided: (outlook, hasReopened) => {
+        it.#frontend.follow(outlook);
         if (hasReopened) it.#frontend.resume();
       },
     });

@@ -71,12 +71,24 @@ test("a running write ends at the old agent, and open connections go on at the n
 });
 
 test("only writes wait while writes are held", async () => {
-  frontend.holdsWrites = true;
+  frontend.follow({ isSwitching: true, isImminent: true });
   const write = put("held");
   expect(await call("POST", "/v1/generation/check")).toMatchObject({ status: 200 });
   expect(await call("GET", "/v1/tables/jobs/rows?id=held")).toMatchObject({ status: 404 });
-  frontend.holdsWrites = false;
+  frontend.follow({ isSwitching: false, isImminent: false });
   expect(await write).toMatchObject({ status: 200 });
+});
+
+test.each([true, false])("a running write may finish only if writes were accepted until then: %s", async (was) => {
+  frontend.follow({ isSwitching: !was, isImminent: false });
+  const running = send("PUT", "/v1/tables/jobs/rows");
+  running.sent.setHeader("expect", "100-continue").flushHeaders();
+  await once(running.sent, "continue");
+  for (const _decision of [1, 2]) frontend.follow({ isSwitching: true, isImminent: true });
+  expect(agent.daemon.frontend).toHaveProperty("isFinishingWrites", was);
+  frontend.follow({ isSwitching: false, isImminent: false });
+  running.sent.end("[]");
+  await running.answer;
 });
 
 test("a write is refused if no agent comes within three seconds, and a read waits on", async () => {

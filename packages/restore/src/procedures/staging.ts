@@ -85,8 +85,11 @@ export class Staging {
       if (found.state === "ready" && stage.state !== "ready")
         this.#say(printable(`${stage.agent.name} has prepared the new database`));
       Object.assign(stage, found);
-      if (found.state === "out") return;
-      await delay(found.state === "ready" ? KEEP_EVERY_MS : ASK_AGAIN_MS, undefined, { signal }).catch(() => undefined);
+      // An agent that has not responded is not waited for, but may still be ready before its peers are.
+      if (found.state === "out" && found.check?.verdict !== "unknown") return;
+      await delay(found.state === "building" ? ASK_AGAIN_MS : KEEP_EVERY_MS, undefined, { signal }).catch(
+        () => undefined,
+      );
     }
   }
 }

@@ -135,6 +135,11 @@ export class Daemon {
     return this.#replication.agent.hasCaughtUpWith(node, untilMs);
   }
 
+  /** Whether the previous agent of this process has switched on time, in a restore that keeps leased rows. */
+  get hasKeptLeasedRows(): boolean {
+    return this.#replication.restore.hasKeptLeasedRows;
+  }
+
   /** During a restore, the peers on the other side of the switch count as alive. */
   members(): ReturnType<AgentDriver["members"]> {
     return this.#replication.restore.members();

@@ -86,13 +86,14 @@ async function openListeners(parts: DaemonParts, protocol: Listener["protocol"])
  * files for the API, and registers health warnings (findings) about them. Rows that an operator rolled back on
  * purpose get only a `reminder`. Any others are a `fault`, because they may be writes that nobody meant to lose.
  */
-function watchSavedRows({ findings, dataDir, database, log, closing }: DaemonParts): SalvageFiles {
+function watchSavedRows({ findings, dataDir, database, driver, log, closing }: DaemonParts): SalvageFiles {
   const onChanged = (): void => findings.checkAll();
   const saver = new RowSaver({
     nodeDir: dataDir.path,
     databasePath: dataDir.databasePath,
     say: (message, details) => log.warn(details, message),
     onChanged,
+    isSettling: () => driver.replica.is("settling"),
   });
   closing.add(() => saver.close());
   const files = new SalvageFiles(dataDir.path, database.cluster.name, onChanged, saver);

@@ -152,6 +152,17 @@ function fillPage({ key, columns }: Group, candidates: Iterable<readonly SqlValu
   return { rows, bytes, resumeAfter: undefined };
 }
 
+/** Reads one machine without its long values. Undefined if there is no such row. */
+export function readInstance(
+  database: ReplicatedDatabase,
+  table: string,
+  key: readonly SqlValue[],
+): Instance | undefined {
+  const columns = database.columns(table);
+  const [row] = database.read(selectByKey(table, database.apps.keyColumns(table), withoutLongValues(columns)), key);
+  return row && instanceOf(columns, row);
+}
+
 function selectByKey(table: string, key: readonly string[], selected = "*"): string {
   return `SELECT ${selected} FROM ${quoteName(table)} WHERE ${keyEquals(key)}`;
 }

@@ -39,6 +39,8 @@ export class LeaseStates {
   #unwrittenExpiries: ReadonlyMap<string, readonly string[]> = new Map();
   /** The workers that may just have rebooted. All their leases count as expired until their real state has arrived. */
   #withUnknownLeases: ReadonlySet<string> = new Set();
+  /** Leases that are newer than those in a restored database, by worker. */
+  #late: ReadonlyMap<string, readonly RegistrarState[]> = new Map();
 
   constructor(database: HostAgent["database"], liveness: WorkerLiveness) {
     this.#database = database;
@@ -85,9 +87,9 @@ export class LeaseStates {
   leasesOf(worker: string): RegistrarState[] {
     const namesReportedExpired = this.#unwrittenExpiries.get(worker) ?? [];
     const areUnknown = this.#withUnknownLeases.has(worker);
-    return this.#database.registrars
-      .of(worker)
-      .map((it) => (areUnknown || isAmongLapses(it.source, namesReportedExpired) ? { ...it, isLapsed: true } : it));
+    return (this.#late.get(worker) ?? this.#database.registrars.of(worker)).map((it) =>
+      areUnknown || isAmongLapses(it.source, namesReportedExpired) ? { ...it, isLapsed: true } : it,
+    );
   }
 
   invalidate(worker: string): void {
@@ -107,6 +109,15 @@ export class LeaseStates {
     this.#unwrittenExpiries = after;
     const workers = new Set([...before.keys(), ...after.keys()]);
     const changed = [...workers].filter((worker) => before.get(worker)?.join() !== after.get(worker)?.join());
+    for (const worker of changed) this.invalidate(worker);
+    return changed;
+  }
+
+  /** Returns the workers whose leases may have changed. */
+  setLate(after: ReadonlyMap<string, readonly RegistrarState[]>): string[] {
+    const before = this.#late;
+    this.#late = after;
+    const changed = [...before.keys(), ...after.keys()].filter((worker) => before.get(worker) !== after.get(worker));
     for (const worker of changed) this.invalidate(worker);
     return changed;
   }

@@ -189,6 +189,12 @@ export class MachineAvailability {
     if (changed.length > 0) this.#notify(changed);
   }
 
+  /** Records the leases that count instead of a restored database's, by worker. */
+  setLateLeases(leases: ReadonlyMap<string, readonly RegistrarState[]>): void {
+    const changed = this.#leases.setLate(leases);
+    if (changed.length > 0) this.#notify(changed.includes(NO_WORKER) ? ALL_WORKERS : changed);
+  }
+
   // Unconfirmed workers. Lookups prefer the machines of other workers.
 
   get unconfirmed(): ReadonlyMap<string, Unconfirmed> {

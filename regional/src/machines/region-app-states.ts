@@ -11,6 +11,7 @@ import { everySeconds, type Stop } from "@patina/system";
 import { type AppChangeKind, type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { MoveNoteDeadlines, movesOf } from "../moves/notes.ts";
 import type { AppReader } from "./app-reader.ts";
+import type { LateLeases } from "./late-leases.ts";
 import type { MachineAvailability } from "./machine-availability.ts";
 import { appsOn, workerColumns } from "./machines.ts";
 import { RowCache } from "./row-cache.ts";
@@ -23,6 +24,7 @@ interface RegionAppStatesInputs {
   readonly appReader: Pick<AppReader, "app">;
   readonly availability: Pick<MachineAvailability, "reasonsToAvoid" | "onChanged">;
   readonly liveness?: Pick<WorkerLiveness, "doubtedHosts">;
+  readonly lateLeases?: Pick<LateLeases, "corrected" | "onChanged">;
   /** The endpoint rules, which decide which machines are kept when a list has to be truncated. */
   readonly rules: EndpointRules;
   /** The gossip address that this agent advertises to its region. */
@@ -95,17 +97,14 @@ export class RegionAppStates {
 
   /** Reads the machines and the details about them, and records for the finding whether they all fit. */
   #readMachines(app: string): Omit<RegionPart, "generation" | "class"> {
-    const { daemon, availability, rules } = this.#inputs;
+    const { daemon, availability, lateLeases, rules } = this.#inputs;
     const { database } = daemon;
     const cached = this.#rowCache.currentRows(app);
-    const unavailable = availability.reasonsToAvoid(cached.machines, workerColumns(database));
+    const rows = lateLeases?.corrected(app, cached.machines) ?? cached.machines;
+    const unavailable = availability.reasonsToAvoid(rows, workerColumns(database));
     // A reply has its own limit on the number of machines, which may omit further machines.
-    const machines = truncateMachines(
-      { instances: cached.machines, ...unavailable },
-      defaultViewConfig.appMachinesMax,
-      rules,
-    );
-    const leftOut = cached.leftOut + cached.machines.length - machines.length;
+    const machines = truncateMachines({ instances: rows, ...unavailable }, defaultViewConfig.appMachinesMax, rules);
+    const leftOut = cached.leftOut + rows.length - machines.length;
     const moves = movesOf(database, app);
     this.#oversized.record(app, leftOut, cached.isShortened);
     const hostAddresses = this.#workerAddresses.of(machines, unavailable.hosts, rules.addressColumn);
@@ -117,7 +116,7 @@ export class RegionAppStates {
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
       ...(cached.isShortened && { shortened: true as const }),
-      ...this.#ageFields(cached.machines),
+      ...this.#ageFields(rows),
     };
   }
 
@@ -162,7 +161,8 @@ export class RegionAppStates {
   }
 
   #listenForChanges(): void {
-    const { daemon, availability } = this.#inputs;
+    const { daemon, availability, lateLeases } = this.#inputs;
+    lateLeases?.onChanged((app) => this.#notify(app));
     availability.onChanged((workers) => {
       if (!this.#isTracking) return;
       // A host that has become `doubted` is listed at once, so the age of its rows cannot wait for the next tick.

@@ -51,7 +51,9 @@ export class UnconfirmedWorkers {
       // A host that replies at its API port is running, and only its gossip is blocked.
       const isInDoubt = mayActOnProbes && !this.#liveness.repliesAtApiPort(nodeId);
       const silentSinceMs = isInDoubt ? this.#silentSinceMs.get(nodeId) : undefined;
-      return [{ node: nodeId, worker, state, boot, isLate: freshness.late.has(nodeId), silentSinceMs }];
+      // After a switch to restored data, the peers reconnect one by one, and the last is no worse than the first.
+      const isLate = freshness.late.has(nodeId) && !replica.is("settling");
+      return [{ node: nodeId, worker, state, boot, isLate, silentSinceMs }];
     });
     const ownState = {
       worker: database.owners.self.worker,

@@ -24,6 +24,7 @@ import {
 } from "@patina/view";
 import { connectToRegions, connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import type { AppReader } from "../machines/app-reader.ts";
+import { LateLeases, type LateState } from "../machines/late-leases.ts";
 import type { MachineAvailability } from "../machines/machine-availability.ts";
 import { OwnWrites } from "../machines/own-writes.ts";
 import { RegionAppStates } from "../machines/region-app-states.ts";
@@ -64,14 +65,25 @@ export interface WorkerView {
 /** What listeners receive instead of an app's name when any app may have changed. */
 const ALL_APPS = undefined;
 
+/** What an agent that closes for a restore leaves to the next one. */
+interface Legacy {
+  readonly borrowed: Handover | undefined;
+  readonly late: LateState | undefined;
+}
+
 /** By node directory. An entry outlives its agent, and also a failed start on the restored database. */
-const handovers = new Map<string, { readonly handover: Handover; readonly expiry: NodeJS.Timeout }>();
+const handovers = new Map<string, Legacy & { readonly expiry: NodeJS.Timeout }>();
 const HANDOVER_KEEP_MS = 60_000;
 
-function keepForNextAgent(dir: string, handover: Handover | undefined): void {
-  if (handover === undefined) return;
-  clearTimeout(handovers.get(dir)?.expiry);
-  handovers.set(dir, { handover, expiry: setTimeout(() => handovers.delete(dir), HANDOVER_KEEP_MS).unref() });
+function keepForNextAgent(dir: string, { borrowed, late }: Legacy): void {
+  if (borrowed === undefined && late === undefined) return;
+  const before = handovers.get(dir);
+  clearTimeout(before?.expiry);
+  handovers.set(dir, {
+    borrowed: borrowed ?? before?.borrowed,
+    late,
+    expiry: setTimeout(() => handovers.delete(dir), HANDOVER_KEEP_MS).unref(),
+  });
 }
 
 /** Creates and starts the components. They are closed when the agent stops. */
@@ -80,7 +92,9 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 
   // Read this region's apps from the replica, and offer them to the routers.
   const { address, advertise = address } = daemon.config.gossip;
-  const appStates = new RegionAppStates({ ...options, ownAddress: advertise });
+  const legacy = handovers.get(daemon.config.node_dir);
+  const lateLeases = new LateLeases(daemon, options.availability, legacy?.late);
+  const appStates = new RegionAppStates({ ...options, lateLeases, ownAddress: advertise });
   const writeWaiter = new WriteWaiter(daemon);
   const feed = openRouterFeed(options, appStates, writeWaiter);
 
@@ -92,7 +106,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     connect: connectToRouters,
     routers: () => routers.urlsInOrderFor(daemon.nodeId),
     peers: regionPeers(daemon),
-    handover: handovers.get(daemon.config.node_dir)?.handover,
+    handover: legacy?.borrowed,
     own: ownRegion(options, appStates),
     rules,
     keepMs,
@@ -110,8 +124,9 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 
   daemon.onStop(async () => {
     await file.waitForLogRestart();
-    keepForNextAgent(daemon.config.node_dir, source.borrowed.handOver());
-    for (const component of [watchFeed, watches, file, view, source, appStates]) component.close();
+    const borrowed = source.borrowed.handOver();
+    for (const component of [watchFeed, watches, file, view, source, appStates, lateLeases]) component.close();
+    keepForNextAgent(daemon.config.node_dir, { borrowed, late: lateLeases.handOver() });
   });
   const catalog = ownCatalog({ daemon, rules, feed, source, view });
   return { appStates, writeWaiter, feed, watchFeed, source, view, watches, catalog };

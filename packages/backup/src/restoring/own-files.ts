@@ -8,7 +8,7 @@ import type { Say } from "./start-options.ts";
 
 /**
  * `silent.json` is left behind, because an agent that switches late may have listed the running peers that switched
- * before it.
+ * before it. So is a router's `map-quarantine.json`, whose last valid rows are among those that a restore reverts.
  */
 const SMALL_FILES = ["node.json", "peers.json", "routers.json", "switches.json"];
 

@@ -17,6 +17,8 @@ export const SAVING_LIMITS = {
   /** The pause after a failure doubles from the minimum to the maximum. */
   retryMinMs: 1000,
   retryMaxMs: 300_000,
+  /** How often the saver checks whether the agent is still settling. */
+  settlingCheckMs: 100,
   /** The work counts as failing after this many failures in a row. */
   failuresMax: 3,
   /** How long a request for the list of files waits. The command of 0.7.0 gives up after 30 s. */
@@ -32,6 +34,8 @@ export interface RowSaverOptions extends Pick<SaveRequest, "nodeDir" | "database
   readonly say: Say;
   /** Called when a directory's rows have been saved, or have begun to count as failing. */
   readonly onChanged: () => void;
+  /** The work waits while this is true, so that it takes no CPU time from the peers and clients that are reconnecting. */
+  readonly isSettling?: () => boolean;
   readonly limits?: typeof SAVING_LIMITS;
 }
 
@@ -100,7 +104,8 @@ export class RowSaver {
 
   async #run(): Promise<void> {
     const { signal } = this.#closing;
-    const { retryMinMs, retryMaxMs } = this.#limits;
+    const { retryMinMs, retryMaxMs, settlingCheckMs } = this.#limits;
+    while (this.#options.isSettling?.() === true && !signal.aborted) await delay(settlingCheckMs);
     for (let attempt = 1; ; attempt++) {
       for (const directory of findUnsavedDirectories(this.#nodeDir)) await this.#attempt(directory, attempt);
       if (this.#inProgress() === undefined) this.#settled.resolve(undefined);

@@ -24,6 +24,9 @@ const ANSWER_WITHIN_MS = 5000;
 /** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
+/** Parsing the certificates would take longer than the rest of a poll. */
+const pollTls = new WeakMap<Credentials, MemberTls>();
+
 interface Question {
   readonly cluster: string;
   readonly address: string;
@@ -64,7 +67,7 @@ export async function pollPeer(
   const headers = { [RESTORE_HEADER]: String(known.generation) };
   const signal = AbortSignal.timeout(SWITCH_LIMITS.pollMs);
   try {
-    const tls = credentials && new MemberTls(credentials);
+    const tls = credentials && pollTls.getOrInsertComputed(credentials, (it) => new MemberTls(it));
     return (await ask({ address, cluster: known.name, tls, signal, headers })) ?? "silent";
   } catch (thrown) {
     // A member that is closing its port resets the connections that it has not read yet.

@@ -31,6 +31,8 @@ const NO_PEERS: PolledPeers = { presumed: [], otherGeneration: [] };
 export class RestoreView {
   /** Whether the replica was current when it was opened, and so need not catch up with a peer first. */
   readonly beganCurrent: boolean;
+  /** Whether the previous agent has just switched on time, in a restore that keeps leased rows. */
+  readonly hasKeptLeasedRows: boolean;
   readonly #agent: Agent;
   readonly #emit: (event: AgentEvent) => void;
   #outlook = NO_RESTORE;
@@ -44,6 +46,7 @@ export class RestoreView {
     this.#agent = agent;
     this.#emit = emit;
     this.beganCurrent = reopening?.predecessor?.isCurrent === true;
+    this.hasKeptLeasedRows = this.beganCurrent && reopening?.restored?.operatorRestore?.keepLeased === true;
     if (reopening !== undefined) this.apply(reopening.outlook, NO_PEERS);
   }
 

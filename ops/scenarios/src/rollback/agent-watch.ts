@@ -32,13 +32,14 @@ export class AgentWatch {
 /** The generation is asked for first, so that a switch between the two requests cannot look settled. */
 export async function sample(host: Host, asksWitness: boolean): Promise<Sample> {
   const options = { timeoutMs: RESPONSE_WITHIN_MS };
+  const asked = { host: host.name, sentMs: sharedMs() };
   try {
     const { cluster } = await host.client.request<{ cluster: { generation: number } }>("/v1/digest", options);
     const readiness = await host.client.request<Readiness>("/readyz", { ...options, accept: [503] });
     const witness = asksWitness && { listsWitness: await listsWitness(host) };
-    return { host: host.name, atMs: sharedMs(), readiness, hasSwitched: cluster.generation > 1, ...witness };
+    return { ...asked, atMs: sharedMs(), readiness, hasSwitched: cluster.generation > 1, ...witness };
   } catch {
-    return { host: host.name, atMs: sharedMs() };
+    return { ...asked, atMs: sharedMs() };
   }
 }
 

@@ -34,7 +34,7 @@ export class Apps {
   readonly #workers: readonly Host[];
   readonly #healthy: readonly Host[];
   /** Runs the apps that exist only once. */
-  readonly #home: Host;
+  readonly home: Host;
   readonly #token: string;
   readonly #poisonsLeased: boolean;
   readonly #apps = new Map<string, App>();
@@ -47,7 +47,7 @@ export class Apps {
     this.#fleet = fleet;
     this.#workers = fleet.hosts(NEAR);
     this.#healthy = this.#workers.filter((it) => it !== troubled);
-    this.#home = must(this.#healthy.at(-1), "a worker");
+    this.home = must(this.#healthy.at(-1), "a worker");
     this.#token = token;
     this.#poisonsLeased = poisonsLeased;
   }
@@ -79,10 +79,10 @@ export class Apps {
       ...UNLEASED_APPS.map(async (name) => this.#insert(name)),
       this.#spread(),
       // With --no-keep-leased, nobody would delete the rows of a scheduler that has left.
-      this.#schedule(this.#poisonsLeased ? "bad-scheduled" : "retired", this.#home),
+      this.#schedule(this.#poisonsLeased ? "bad-scheduled" : "retired", this.home),
     ]);
     if (!this.#poisonsLeased) return;
-    const { client, name } = this.#home;
+    const { client, name } = this.home;
     const renew = async (): Promise<unknown> =>
       client.request(`/v1/registrars/${PASSIVE_LEASE}`, { method: "PUT", body: {} });
     await renew();
@@ -94,7 +94,7 @@ export class Apps {
     const named = (start: string): App[] => this.all.filter(({ name }) => name.startsWith(start));
     await Promise.all([
       ...this.#workers.map(async (worker) => this.#register(`added-${worker.name}`, worker)),
-      this.#schedule("launched", this.#home),
+      this.#schedule("launched", this.home),
       ...named("removed").map(async (app) => this.#deregister(app)),
       ...named("replaced").map(async (app) => this.#replaceMachines(app)),
       ...named("retired").map(async (app) => this.#retire(app)),
@@ -116,7 +116,7 @@ export class Apps {
   }
 
   async #insert(name: string, prefix = ""): Promise<void> {
-    const worker = this.#home;
+    const worker = this.home;
     const address = `${this.#fleet.operatorIp}:${await this.#listen(worker)}`;
     const body = [{ id: prefix + name, app: name, worker: worker.name, state: "started", address }];
     await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
@@ -135,7 +135,7 @@ export class Apps {
 
   async #spread(): Promise<void> {
     for (const worker of this.#healthy) await this.#addService(SPREAD_APP, worker);
-    await this.#untilStarted(SPREAD_APP, this.#home, this.#healthy.length);
+    await this.#untilStarted(SPREAD_APP, this.home, this.#healthy.length);
   }
 
   async #deregister({ name, worker }: App): Promise<void> {

@@ -9,12 +9,13 @@ import { guideConfigOf, portOf, withResolvers } from "../single-faults/haproxy.t
 import { ask } from "../single-faults/host/ask.ts";
 import { APP, sharedMs } from "../single-faults/host/order.ts";
 import type { Stage } from "../single-faults/stage.ts";
-import type { App } from "./apps.ts";
+import type { Apps } from "./apps.ts";
 import type { Attempt, Outcome, Series } from "./attempts.ts";
 import { outcomeOfLookup } from "./judge.ts";
 
-const ATTEMPT_EVERY_MS = { request: 600, lookup: 1000, write: 600 } as const;
-const WRITE_WITHIN_MS = 5000;
+const ATTEMPT_EVERY_MS = { request: 600, lookup: 1500, write: 1000 } as const;
+/** Only ends a write that hangs. The benchmark measures how long writes wait on hosts that have enough CPU. */
+const WRITE_WITHIN_MS = 20_000;
 /** The default of glibc. */
 const LOOKUP_WITHIN_MS = 5000;
 const NAME_SERVERS = 2;
@@ -37,9 +38,12 @@ export class Clients {
     this.#stage = stage;
   }
 
-  async start(apps: readonly App[]): Promise<void> {
+  async start({ all: apps, home }: Apps): Promise<void> {
     const { fleet } = this.#stage;
-    const proxied = apps.filter(({ ports, hasBadData }) => ports.length > 0 && hasBadData !== true);
+    // Proxies for every worker's apps would fill two cores before the rollback begins. The DNS clients watch them all.
+    const proxied = apps.filter(
+      ({ worker, ports, hasBadData }) => worker === home && ports.length > 0 && hasBadData !== true,
+    );
     for (const region of [NEAR, OTHER].filter((it) => fleet.clusters.includes(it))) {
       const token = await fleet.token(region, "read");
       for (const { name, worker } of proxied) {

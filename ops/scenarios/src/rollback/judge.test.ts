@@ -53,6 +53,15 @@ test.each([
   expect(problemsOf(run([series(kind, { flaw }, at)]))).toHaveLength(1);
 });
 
+test("a write may get not-ready only if it has waited three seconds for the switch", () => {
+  const problemsWith = (detail: string, at: number, waitedMs: number): string[] =>
+    problemsOf(run([series("write", { flaw: "failed", detail, ...{ endedMs: at * 1000 + waitedMs } }, at)]));
+  expect(problemsWith("not-ready", 11, 3000)).toEqual([]);
+  expect(problemsWith("not-ready", 11, 100)).toHaveLength(1);
+  expect(problemsWith("not-ready", 16, 3000)).toHaveLength(1);
+  expect(problemsWith("agent-unreachable", 11, 3000)).toHaveLength(1);
+});
+
 test("with --no-keep-leased, only leased apps may be wrong, until their repair, and none may be absent", () => {
   const dead = series("lookup", { flaw: "dead" }, 20);
   expect(problemsOf(run([dead], "revert-leased"))).toEqual([]);
@@ -78,7 +87,7 @@ const FAILED: Outcome = { flaw: "failed" };
 
 /** One poll a second for a minute. */
 function samples(host: string, stateAt: (second: number) => Partial<Sample>): Sample[] {
-  return Array.from({ length: 60 }, (_, at) => ({ host, atMs: at * 1000, ...stateAt(at) }));
+  return Array.from({ length: 60 }, (_, at) => ({ host, sentMs: at * 1000, atMs: at * 1000, ...stateAt(at) }));
 }
 
 /** This worker has settled after 20 s. */
@@ -159,7 +168,7 @@ test.each<[string, Series]>([
   ["(acknowledged)", series("write", REFUSED, 14, 58)],
   ["(disk-full)", series("write", { flaw: "failed", detail: "disk-full" }, 14, 59)],
   ["writes failed", atHealthy(series("write", REFUSED, 11))],
-  ["returned the bad data", series("lookup", { flaw: "bad" }, 21)],
+  ["returned the bad data", series("lookup", { flaw: "bad" }, 31)],
   ["returned the bad data", atHealthy(series("lookup", { flaw: "bad" }, 16))],
   ["lookups failed", series("lookup", FAILED, 11)],
   ["requests failed", requests("hello", 11)],

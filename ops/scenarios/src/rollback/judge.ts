@@ -23,8 +23,10 @@ import {
 export const BAD_PORT = 9;
 /** A flaw has ended if no attempt has shown it for this long. */
 export const QUIET_MS = 10_000;
-/** A client that sends nothing for longer may have missed an outage. A writer can wait five seconds for a response. */
+/** A client that sends nothing for longer may have missed an outage. */
 const IDLE_MAX_MS = 8000;
+/** How long an agent holds a write for its switch, before it responds with `not-ready`. */
+const WRITE_HELD_MS = 3000;
 /** How long an agent may wait for the holders of its leases after its switch. */
 const SETTLING_MS = 10_000;
 const NAME_COLUMNS = 52;
@@ -108,6 +110,8 @@ function isExpected(series: Series, attempt: Attempt, { rule, commitMs, trouble 
   const { flaw, sentMs } = attempt;
   if (trouble !== undefined && isExcused(series, attempt, trouble)) return true;
   if (flaw === "bad") return sentMs <= commitMs + SWITCHED_WITHIN_MS;
+  if (attempt.detail === "not-ready" && attempt.endedMs - sentMs >= WRITE_HELD_MS)
+    return sentMs <= commitMs + SWITCHED_WITHIN_MS;
   // Reverted rows are wrong until their lease's holder has repaired them.
   const isReverted = rule === "revert-leased" && series.kind !== "write" && !UNLEASED_APPS.includes(series.app);
   return isReverted && flaw !== "absent" && sentMs <= commitMs + SETTLING_MS + PICK_UP_MS;
@@ -125,15 +129,19 @@ function faultsOf({ faults, trouble, series }: Run): string[] {
   return [...faults, ...(trouble === undefined ? [] : problemsOfTrouble(trouble, series))];
 }
 
+/** A writer waits for each response, and is not idle meanwhile. */
+function idleMsOf({ kind, attempts }: Series, { fromMs, toMs }: Span): number {
+  const inSpan = attempts.filter(({ sentMs }) => sentMs < toMs).toSorted((a, b) => a.sentMs - b.sentMs);
+  const idleFrom = inSpan.map(({ sentMs, endedMs }) => Math.max(fromMs, kind === "write" ? endedMs : sentMs));
+  const idleUntil = [...inSpan.map(({ sentMs }) => sentMs), toMs];
+  return Math.max(...idleUntil.map((ms, at) => ms - (idleFrom[at - 1] ?? fromMs)));
+}
+
 /** Why the run proves nothing. */
 function doubtsOf(run: Run): string[] {
-  const idle = run.series.flatMap(({ app, client, attempts }) => {
-    const idleMs = lengthOf(
-      longestGap(
-        attempts.map(({ sentMs }) => sentMs),
-        run,
-      ),
-    );
+  const idle = run.series.flatMap((series) => {
+    const { app, client } = series;
+    const idleMs = idleMsOf(series, run);
     return idleMs > IDLE_MAX_MS ? `${app}, ${client}: sent nothing for ${seconds(idleMs)}` : [];
   });
   return findingsOf(run).some(({ flaw }) => flaw === "bad") ? idle : [...idle, "the bad data was never served"];

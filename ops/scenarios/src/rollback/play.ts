@@ -43,7 +43,7 @@ export async function playRollback(order: RollbackOrder, under: string, say: Sta
     say(`took ${checkpoint}`);
     await region?.cause();
     await apps.changeAfterCheckpoint();
-    await clients.start(apps.all);
+    await clients.start(apps);
     await untilServed(stage, clients, apps);
     const flags = ["--region", NEAR, "--to", checkpoint, ...(order.poisonsLeased ? ["--no-keep-leased"] : [])];
     const rule = order.poisonsLeased ? "revert-leased" : "keep-leased";

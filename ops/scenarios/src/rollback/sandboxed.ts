@@ -1,5 +1,5 @@
 /** Plays the rollback in the sandbox that the real network needs, and prints its figures and its verdict. */
-import { playInSandbox } from "@patina/testkit";
+import { playInSandbox, scheduleHostsTogether } from "@patina/testkit";
 import { Report } from "../runner/report.ts";
 import { problemsOf, reportOf } from "./judge.ts";
 import { playRollback, type RollbackOrder } from "./play.ts";
@@ -10,6 +10,7 @@ const title = `a rollback of ${order.rows} rows on ${order.fleet}${trouble}`;
 
 await playInSandbox(title, async (under) => {
   const { say } = new Report();
+  scheduleHostsTogether();
   const run = await playRollback(order, under, say);
   const problems = problemsOf(run);
   const text = ["", ...reportOf(run), "", ...problems.map((it) => `FAILED: ${it}`), ""].join("\n");

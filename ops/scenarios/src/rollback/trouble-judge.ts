@@ -12,6 +12,8 @@ export const COMMAND_ENDS_WITHIN_MS = 20_000;
 const BLOCKED_PAUSE_MAX_MS = 120_000 + 10_000;
 /** How long after the commit a troubled agent may take to notice that its peers have switched. */
 const NOTICE_MS = 10_000;
+/** It then has to find a lender, among peers that are themselves reconnecting with little CPU time. */
+const BORROWS_WITHIN_MS = 2 * NOTICE_MS;
 /** How long the region may list a silent host's machines as passing. */
 const UNLISTED_WITHIN_MS = 10_000;
 /** A request that was sent this long before a host fell silent may still have been under way. */
@@ -34,6 +36,8 @@ const DIAGNOSES: Readonly<
 /** One poll of an agent. */
 export interface Sample {
   readonly host: string;
+  readonly sentMs: number;
+  /** When the last of its requests ended. */
   readonly atMs: number;
   /** Both are absent if the agent did not respond. */
   readonly readiness?: Readiness;
@@ -107,7 +111,7 @@ export function isExcused(series: Series, attempt: Attempt, trouble: Trouble): b
   if (healthy.length === 0) return kind === "write" ? sentMs <= commitMs + BLOCKED_PAUSE_MAX_MS : flaw === "bad";
   if (kind === "write") return isLastingByDesign(series, trouble);
   if (isFutile(series, attempt, trouble)) return true;
-  if (flaw === "bad") return agent !== undefined && hosts.includes(agent) && sentMs <= commitMs + NOTICE_MS;
+  if (flaw === "bad") return agent !== undefined && hosts.includes(agent) && sentMs <= commitMs + BORROWS_WITHIN_MS;
   if (name !== "dead-host" || silence === undefined || sentMs < silence.atMs - UNDER_WAY_MS) return false;
   // A client without retries can pick the dead host's machine for as long as it is listed.
   const listedUntilMs = Math.min(unlistedMsOf(trouble) ?? Infinity, silence.atMs + UNLISTED_WITHIN_MS);
@@ -129,8 +133,12 @@ function names(text: string, host: string): boolean {
   return text.split(/[^\w-]+/).includes(host);
 }
 
-function problemsOfSwitch(trouble: Trouble): string[] {
-  const isLate = (whenAllHealthy(trouble, isReadyWithNewData) ?? Infinity) > trouble.commitMs + SWITCHED_WITHIN_MS;
+/** Like a lookup, a poll counts from when it was sent. */
+function problemsOfSwitch({ healthy, samples, commitMs }: Trouble): string[] {
+  const isLate = healthy.some((host) => {
+    const due = samples.find((it) => it.host === host && it.sentMs >= commitMs + SWITCHED_WITHIN_MS);
+    return due === undefined || !isReadyWithNewData(due);
+  });
   return isLate
     ? [`a healthy worker was not ready with the new data ${seconds(SWITCHED_WITHIN_MS)} after the commit`]
     : [];

@@ -79,17 +79,20 @@ test("a stage is used only by the record that names its checkpoint", () => {
   }
 });
 
-test("an agent is settling even if its gossip has yet to report the peers, until they have caught up or are absent", () => {
-  const [reconnected, alone] = [staging(), staging()];
-  for (const agent of [reconnected, alone]) {
-    agent.facts = { ...agent.facts, peers: peers(undefined, false) };
-    expect(switched(agent).outlook.isSettling).toBe(true);
-  }
-  reconnected.facts = { ...reconnected.facts, peers: peers("alive", true) };
-  reconnected.after(50);
-  alone.polled("silent");
-  expect([reconnected.stage, alone.stage]).toEqual(["current", "current"]);
-});
+test.each([undefined, "left"] as const)(
+  "peers that gossip reports as %s are awaited unless they are absent",
+  (state) => {
+    const [reconnected, alone] = [staging(), staging()];
+    for (const agent of [reconnected, alone]) {
+      agent.facts = { ...agent.facts, peers: peers(state, false) };
+      expect(switched(agent).outlook.isSettling).toBe(true);
+    }
+    reconnected.facts = { ...reconnected.facts, peers: peers("alive", true) };
+    reconnected.after(50);
+    alone.polled("silent");
+    expect([reconnected.stage, alone.stage]).toEqual(["current", "current"]);
+  },
+);
 
 test("a second command cannot take the stage of one that is still waiting for it", () => {
   const agent = new AgentA();

@@ -6,7 +6,7 @@
  * 2. An agent closes its database only when it has a finished stage for that record.
  * 3. No agent waits for another.
  */
-import { assert, isUpFor, unreachable } from "@patina/base";
+import { assert, unreachable } from "@patina/base";
 import { judgeHearsay } from "./hearsay.ts";
 import { retryPauseMs, SWITCH_LIMITS } from "./limits.ts";
 import { hasResumed, isLeftBehind, mayBelievePeers } from "./outlook.ts";
@@ -244,9 +244,8 @@ export class Switch<R extends Restore, P extends Plan> {
     const isPeerAwaited = peers.some(({ node, state: byGossip, isCaughtUp }) => {
       const sighting = state.sightings[node];
       if (!running.has(node) || isCaughtUp || isStuck(sighting) || isAbsent(sighting, nowMs)) return false;
-      // The new agent's gossip may not have reported any member yet.
-      if (byGossip === undefined) return true;
-      return isUpFor("presence", byGossip) || (sighting && isTakingPart(sighting, state.generation, nowMs));
+      // A peer leaves the old generation's gossip for its switch, and the new gossip may have reported nobody yet.
+      return byGossip !== "dead" || (sighting && isTakingPart(sighting, state.generation, nowMs));
     });
     const isAwaiting = isPeerAwaited || writers === "leases";
     const awaitedMs = isAwaiting ? nowMs : stage.awaitedMs;

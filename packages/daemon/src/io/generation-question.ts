@@ -7,7 +7,7 @@
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
 import type { ClusterId } from "@patina/base";
-import { type PollAnswer, type PollResponse, SWITCH_LIMITS } from "@patina/replication";
+import type { PollAnswer, PollResponse } from "@patina/replication";
 import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
 
@@ -21,6 +21,8 @@ export const RESTORE_HEADER = "patina-restore";
 export const REOPENS_HEADER = "patina-reopens";
 
 const ANSWER_WITHIN_MS = 5000;
+/** This is long, because a peer that has just switched is busy. */
+const POLLED_WITHIN_MS = 10_000;
 /** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
@@ -65,7 +67,7 @@ export async function pollPeer(
   credentials: Credentials | undefined,
 ): Promise<PollAnswer> {
   const headers = { [RESTORE_HEADER]: String(known.generation) };
-  const signal = AbortSignal.timeout(SWITCH_LIMITS.pollMs);
+  const signal = AbortSignal.timeout(POLLED_WITHIN_MS);
   try {
     const tls = credentials && pollTls.getOrInsertComputed(credentials, (it) => new MemberTls(it));
     return (await ask({ address, cluster: known.name, tls, signal, headers })) ?? "silent";

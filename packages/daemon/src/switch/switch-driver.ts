@@ -23,7 +23,7 @@ import {
 } from "@patina/replication";
 import { monotonicMs } from "@patina/system";
 import type { DaemonParts } from "../daemon-parts.ts";
-import { pollPeer } from "../io/generation-question.ts";
+import { PeerPolls } from "./peer-polls.ts";
 import { StageBuilder, type StageTarget } from "./stage-builder.ts";
 import { factsOf, type Handover, knownPeersOf, liveLeasesOf } from "./switch-facts.ts";
 
@@ -56,6 +56,7 @@ export class SwitchDriver {
   readonly #switch: Switch<StoredRestore, PlannedRestore>;
   readonly #options: SwitchDriverOptions;
   readonly #builder = new StageBuilder();
+  readonly #polls = new PeerPolls();
   readonly #ended = new EventEmitter().setMaxListeners(0);
   #parts: DaemonParts;
   #remembered: readonly RememberedMember[] = [];
@@ -248,7 +249,7 @@ export class SwitchDriver {
       this.#known.find(({ nodeId }) => nodeId === node),
       "a known peer",
     );
-    const answer = await pollPeer(address, { name: config.cluster.name, generation }, security?.credentials);
+    const answer = await this.#polls.poll(address, { name: config.cluster.name, generation }, security?.credentials);
     this.handle({ kind: "polled", node, answer });
   }
 }

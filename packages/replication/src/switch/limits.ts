@@ -8,7 +8,7 @@ export const SWITCH_LIMITS = {
   settleMs: 10_000,
   /** The time that a writer gets to repair its rows after it has reconnected. */
   rewriteMs: 3000,
-  /** How long a poll of a peer may take. After the same time without an answer from the store, peers are believed. */
+  /** After this time, a polled peer counts as silent. After the same time without word from the store, peers are believed. */
   pollMs: 2000,
   /** How long a peer's word of a restore keeps an agent looking for it. A peer repeats it at least this often. */
   rumourMs: 10_000,

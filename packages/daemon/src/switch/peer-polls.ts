@@ -1,0 +1,30 @@
+/**
+ * Polls the peers during a restore. A peer that takes too long counts as silent, but its request stays open, and the
+ * next poll takes that response. A busy peer would otherwise never finish a TLS handshake, and be sent more and more.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import type { ClusterId } from "@patina/base";
+import { type PollAnswer, SWITCH_LIMITS } from "@patina/replication";
+import type { Credentials } from "@patina/security";
+import { pollPeer } from "../io/generation-question.ts";
+
+export class PeerPolls {
+  readonly #silentAfterMs: number;
+  /** By address, the requests whose outcome no poll has returned yet. */
+  readonly #open = new Map<string, Promise<PollAnswer>>();
+
+  constructor(silentAfterMs: number = SWITCH_LIMITS.pollMs) {
+    this.#silentAfterMs = silentAfterMs;
+  }
+
+  async poll(address: string, known: ClusterId, credentials: Credentials | undefined): Promise<PollAnswer> {
+    const request = this.#open.get(address) ?? pollPeer(address, known, credentials);
+    this.#open.set(address, request);
+    const answer = await Promise.race([request, delay(this.#silentAfterMs, undefined, { ref: false })]);
+    const forget = (): boolean => this.#open.get(address) === request && this.#open.delete(address);
+    // A response that no poll takes in time is outdated.
+    if (answer === undefined) void request.then(() => setTimeout(forget, SWITCH_LIMITS.pollMs).unref());
+    else forget();
+    return answer ?? "silent";
+  }
+}

@@ -12,6 +12,7 @@ import { root } from "./step.mjs";
 /** The entry of each workspace that has a bundle. */
 const ENTRIES = { regional: "main", global: "main", "ops/cli": "main", "packages/client": "index" };
 const COMMAND_ENTRY = "ops/cli/src/main.ts";
+const LIBRARY_ENTRY = "packages/client/src/index.ts";
 /** A bundler cannot follow the usual form of this module. */
 const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js") };
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
@@ -77,7 +78,7 @@ async function bundle() {
   const filesOf = async (name, source) => {
     if (built.has(source)) return built.get(source);
     const workers = new Map();
-    const plugins = [findWorkers(workers), noteModules(modules)];
+    const plugins = [findWorkers(workers), noteModules(modules), source.endsWith(LIBRARY_ENTRY) ? [] : plainHttp()];
     const input = { [name]: source };
     const layout = source.endsWith(COMMAND_ENTRY) ? { ...OUTPUT, codeSplitting: { groups: COMMAND_GROUPS } } : OUTPUT;
     const { output } = await build({ ...shared, input, output: layout, platform: "node", plugins, write: false });
@@ -135,6 +136,25 @@ function findWorkers(sources) {
     name: "find-workers",
     transform: { filter: { id: /\.ts$/, code: ".worker.ts" }, handler: transform },
     generateBundle,
+  };
+}
+
+/**
+ * An `import` of `node:http` reads all its exports, and those for WebSockets load Node's `fetch` library. That costs every
+ * process and thread time and memory, so the bundles take only the exports that have no getter, from the module's object.
+ */
+function plainHttp() {
+  const id = "\0http";
+  const exported = Object.entries(Object.getOwnPropertyDescriptors(process.getBuiltinModule("node:http")));
+  const names = exported.flatMap(([name, { get }]) => (get === undefined ? name : []));
+  const code = `const http = process.getBuiltinModule("node:http"); export default http; export const { ${names.join()} } = http;`;
+  return {
+    name: "plain-http",
+    resolveId: {
+      filter: { id: /^(node:)?http$/ },
+      handler: (_source, _importer, { kind }) => (kind === "import-statement" ? id : null),
+    },
+    load: { filter: { id: /^\0http$/ }, handler: () => code },
   };
 }
 

@@ -45,6 +45,7 @@ export class AgentPoller {
   readonly #signal: AbortSignal;
   #mayRestart: boolean;
   #isTold = false;
+  #hasFound = false;
   #isCheckOverdue = false;
   #check: Promise<number | AppError> | undefined;
 
@@ -87,7 +88,8 @@ export class AgentPoller {
     this.#mayRestart = restartsToRestore(readiness);
     if (running.generation < generation) {
       // Even an agent that is about to switch is told once, because it may know only an earlier restore.
-      const isUnderWay = this.#isTold && stage !== undefined && isAboutToSwitch(readiness);
+      // One that has found this restore and is settling has switched between the two requests.
+      const isUnderWay = this.#isTold && stage !== undefined && (isAboutToSwitch(readiness) || this.#hasFound);
       const progress = isUnderWay ? progressing(STAGES[stage]) : await this.#tellAndWait();
       const finding = findings.find(({ name }) => STUCK_FINDINGS.includes(name));
       if (finding === undefined || progress.laterGeneration !== undefined) return progress;
@@ -118,7 +120,8 @@ export class AgentPoller {
 
   #found(found: number): Progress {
     const { generation } = this.#restore;
-    if (found >= generation)
+    this.#hasFound = found >= generation;
+    if (this.#hasFound)
       return { ...progressing(`has found generation ${found}`), ...(found > generation && { laterGeneration: found }) };
     const text = `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     return { condition: "failing", text };

@@ -31,9 +31,11 @@ export async function expectSmoothRollback(
   await site.run("cat >lookups.mjs && touch resolving", LOOKUPS);
   const resolving = site.attempt(`/usr/lib/patina/current/node lookups.mjs ${workers.join(" ")}`);
   await site.expectNoFailedRequest(proxy, async () => {
-    console.log(await site.run(`patina region rollback --region ${region} --to ${checkpoint} --yes 2>&1`));
-    expect(await site.run(`patina salvage list --region ${region}`)).toContain("machines");
-    await site.run(`patina salvage dismiss --region ${region}`);
+    const printed = await site.run(`patina region rollback --region ${region} --to ${checkpoint} --yes 2>&1`);
+    console.log(printed);
+    const saved = `--region ${region} --rollback ${/started generation (\d+)/.exec(printed)?.[1]}`;
+    expect(await site.run(`patina salvage list ${saved}`)).toContain("machines");
+    await site.run(`patina salvage dismiss ${saved}`);
     await site.eventually("patina verify --all");
     await site.eventually("patina status");
   });

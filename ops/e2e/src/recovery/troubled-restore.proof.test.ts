@@ -129,7 +129,8 @@ test("agents of the last release are checked too, and follow a rollback", needsR
   const repair = await loseStore(fleet.host("iad-1"));
   const { stdout, stderr } = await rollBack("--dry-run");
   expect(stderr).toMatch(/warning: iad-1 cannot restore now.*missing\.json/);
-  expect(stderr + stdout).not.toMatch(/too old|iad-2|--force/);
+  expect(stderr).toMatch(/restart the agents of 0\.7\.0 in turns.*: iad-1, iad-2\n/);
+  expect(stderr + stdout).not.toMatch(/too old|warning:.*iad-2|--force/);
   await repair();
   const rolledBack = await rollBack();
   expect(rolledBack.status, rolledBack.stderr).toBe(0);

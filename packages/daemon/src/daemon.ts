@@ -135,6 +135,11 @@ export class Daemon {
     return this.#replication.agent.hasCaughtUpWith(node, untilMs);
   }
 
+  /** Whether this agent has taken over the clients of another in its process, within the time for settling. */
+  get hasJustSwitched(): boolean {
+    return this.#replication.restore.hasJustSwitched;
+  }
+
   /** Whether the previous agent of this process has switched on time, in a restore that keeps leased rows. */
   get hasKeptLeasedRows(): boolean {
     return this.#replication.restore.hasKeptLeasedRows;

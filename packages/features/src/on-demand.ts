@@ -29,6 +29,8 @@ export interface CatalogParts extends CatalogSource {
 const NAMED_MAX = 5;
 /** How long the first requests wait for the catalog to load. */
 const LOADING_MS_MAX = 3000;
+/** The same after a switch to restored data, when all clients return at once, and were being served until then. */
+const RELOADING_MS_MAX = 10_000;
 const POLL_EVERY_MS = 20;
 /** Gaps are reported only after this long, which gives a starting region time to catch up. */
 const PARTIAL_SECONDS = 10;
@@ -64,7 +66,7 @@ function initialLoadWaiter(daemon: Daemon, catalog: Catalog): FollowedCatalog["u
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
   let deadlineMs: number | undefined;
   const wait = async (hasEnough: () => boolean): Promise<void> => {
-    deadlineMs ??= systemClock.monotonicMs() + LOADING_MS_MAX;
+    deadlineMs ??= systemClock.monotonicMs() + (daemon.hasJustSwitched ? RELOADING_MS_MAX : LOADING_MS_MAX);
     while (systemClock.monotonicMs() < deadlineMs && isLoading() && !hasEnough()) await delay(POLL_EVERY_MS);
   };
   return async (hasEnough = () => false) => {

@@ -12,6 +12,7 @@ import {
   NO_RESTORE,
   type Outlook,
   type RememberedMember,
+  SWITCH_LIMITS,
 } from "@patina/replication";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { Reopening } from "./process-link.ts";
@@ -35,6 +36,7 @@ export class RestoreView {
   readonly hasKeptLeasedRows: boolean;
   readonly #agent: Agent;
   readonly #emit: (event: AgentEvent) => void;
+  readonly #reopenedMs: number;
   #outlook = NO_RESTORE;
   /** The last measurement before the news of a restore. Undefined while the agent works as usual. */
   #frozen: Freshness | undefined;
@@ -45,6 +47,7 @@ export class RestoreView {
   constructor(agent: Agent, emit: (event: AgentEvent) => void, reopening: Reopening | undefined) {
     this.#agent = agent;
     this.#emit = emit;
+    this.#reopenedMs = reopening?.predecessor === undefined ? -Infinity : monotonicMs();
     this.beganCurrent = reopening?.predecessor?.isCurrent === true;
     this.hasKeptLeasedRows = this.beganCurrent && reopening?.restored?.operatorRestore?.keepLeased === true;
     if (reopening !== undefined) this.apply(reopening.outlook, NO_PEERS);
@@ -52,6 +55,10 @@ export class RestoreView {
 
   get outlook(): Outlook {
     return this.#outlook;
+  }
+
+  get hasJustSwitched(): boolean {
+    return monotonicMs() - this.#reopenedMs < SWITCH_LIMITS.settleMs;
   }
 
   /** While the agent is left behind, the monotonic time from which its replica counts as stale. */

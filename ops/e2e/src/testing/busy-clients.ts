@@ -9,7 +9,9 @@ import { connect } from "@patina/client";
 import { DNS_DOMAIN, type Host, withoutTls, XdsClient } from "@patina/testkit";
 
 /** Leaves the agent some of a small computer's time. */
-const PAUSE_MS = 5;
+const PAUSE_MS = 40;
+/** The defaults of glibc. A resolver of Node that has had fast answers gives up much sooner. */
+const LIKE_GLIBC = { timeout: 5000, tries: 2 };
 
 export class BusyClients {
   /** By client and message, how often a request has failed since the last `takeFailures`. */
@@ -47,14 +49,17 @@ export class BusyClients {
     const app = this.#app;
     this.#repeat("lookup", async () => this.#fetch(`${plainApi}/v1/apps/${app}/endpoints`));
     this.#repeat("Consul", async () => this.#fetch(`${this.#plain(consul)}/v1/health/service/${app}`));
-    const resolver = new Resolver();
-    resolver.setServers([dns]);
-    this.#repeat("DNS", async () => (await resolver.resolve4(`${app}.${DNS_DOMAIN}`)).join());
+    const resolve4 = async (name: string): Promise<string[]> => {
+      const resolver = new Resolver(LIKE_GLIBC);
+      resolver.setServers([dns]);
+      return resolver.resolve4(name);
+    };
+    this.#repeat("DNS", async () => (await resolve4(`${app}.${DNS_DOMAIN}`)).join());
     let names = 0;
     this.#repeat("DNS for an absent name", async () => {
       // Half of these names are new, and the others are cached.
       const name = `absent-${names++ % 2 === 0 ? 0 : names % 200}.${DNS_DOMAIN}`;
-      await resolver.resolve4(name).catch((thrown: unknown) => {
+      await resolve4(name).catch((thrown: unknown) => {
         if ((thrown as NodeJS.ErrnoException).code !== "ENOTFOUND") throw thrown;
       });
     });

@@ -146,7 +146,7 @@ function findWorkers(sources) {
 function plainHttp() {
   const id = "\0http";
   const exported = Object.entries(Object.getOwnPropertyDescriptors(process.getBuiltinModule("node:http")));
-  const names = exported.flatMap(([name, { get }]) => (get === undefined ? name : []));
+  const names = exported.flatMap(([name, descriptor]) => ("value" in descriptor ? name : []));
   const code = `const http = process.getBuiltinModule("node:http"); export default http; export const { ${names.join()} } = http;`;
   return {
     name: "plain-http",

@@ -25,7 +25,7 @@ export const LATE_STATE_SECONDS_MAX = 30;
 interface LateMachine {
   readonly row: Instance | undefined;
   readonly app: string | undefined;
-  readonly worker: unknown;
+  readonly worker: string;
 }
 
 /** What an agent knew of its peers' leases when it closed. */
@@ -95,7 +95,7 @@ export class LateLeases {
   corrected(app: string, machines: readonly Instance[]): readonly Instance[] {
     if (this.#machines.size === 0) return machines;
     const unchanged = machines.filter(({ id }) => !this.#machines.has(String(id)));
-    const late = [...this.#machines.values()].flatMap((it) => (it.app === app ? (it.row ?? []) : []));
+    const late = [...this.#machines.values()].flatMap((it) => (it.app === app && it.row !== undefined ? [it.row] : []));
     return [...late.filter(isStarted), ...unchanged, ...late.filter((row) => !isStarted(row))];
   }
 
@@ -118,7 +118,8 @@ export class LateLeases {
       if (table === database.registrars.table) leases.set(name, database.registrars.of(name));
       if (!machineTables.includes(table)) continue;
       const row = readInstance(database, table, key);
-      machines.set(name, { row, app: row && app, worker: row?.[workerColumn(database, table) ?? ""] });
+      const worker = row?.[workerColumn(database, table) ?? ""];
+      machines.set(name, { row, app: row && app, worker: typeof worker === "string" ? worker : NO_WORKER });
     }
     return { generation: database.cluster.generation, machines, leases };
   }
@@ -137,7 +138,7 @@ export class LateLeases {
   /** Undefined if no lease covers the machine. One that was released late is only in the restored database. */
   #ownerOfLease(id: string, { row, worker }: LateMachine): string | undefined {
     const { registrars } = this.#daemon.database;
-    const owners = row === undefined ? [id.slice(0, id.indexOf("/")), NO_WORKER] : [String(worker ?? NO_WORKER)];
+    const owners = row === undefined ? [id.slice(0, id.indexOf("/")), NO_WORKER] : [worker];
     return owners.find((owner) =>
       [...registrars.of(owner), ...(this.#leases.get(owner) ?? [])].some(({ source }) =>
         id.startsWith(rowPrefix(owner, source)),

@@ -188,7 +188,8 @@ export class Apps {
       this.#apps.set(name, { name, worker, ports: rows.map((row) => Number(row.join().split(":").at(-1))) });
       return rows.length === count;
     };
-    await until(`${name} has ${count} machines`, hasCount, WITHIN_MS);
+    // A query can time out while all schedulers start together.
+    await until(`${name} has ${count} machines`, async () => hasCount().catch(() => false), WITHIN_MS);
   }
 }
 

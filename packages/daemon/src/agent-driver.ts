@@ -22,9 +22,10 @@ import {
 } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
-import type { Security } from "@patina/security";
+import { MemberTls, type Security } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
 import { everySeconds, newSeed, type Stop } from "@patina/system";
+import { Revocations } from "./access/revocations.ts";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.ts";
 import { untilDoneOrQueueFull } from "./io/input-queue.ts";
 import { LogFlusher } from "./io/log-flusher.ts";
@@ -61,6 +62,8 @@ export class AgentDriver {
   readonly writeAlone: LocalWrites["writeAlone"];
   /** Waits for all writes so far. */
   readonly earlierWrites: LocalWrites["earlierWrites"];
+  /** For every connection to or from a gossip port. It follows new certificates and revocations. Undefined for plaintext. */
+  readonly memberTls: MemberTls | undefined;
 
   readonly #dataDir: DataDir;
   readonly #agent: Agent;
@@ -74,12 +77,13 @@ export class AgentDriver {
   readonly #periodicTasks: Stop[] = [];
   // `#membership` and `#streams` are undefined only until `start` returns.
   #membership: MembershipThread | undefined;
-  #revokedMembers: readonly string[] = [];
   #streams: Streams | undefined;
 
   /** `blackBox` records the current step, so that a watchdog in the membership thread can report a step that hangs. */
-  private constructor({ dataDir, database, gossip, config, link }: AgentDriverOptions, blackBox: BlackBox) {
+  private constructor({ dataDir, database, gossip, config, link, security }: AgentDriverOptions, blackBox: BlackBox) {
     this.database = database;
+    this.memberTls =
+      security && new MemberTls(security.credentials, new Revocations(database).hostsOf(database.cluster.name));
     this.upkeep = new DatabaseUpkeep(database, (event) => this.#emit(event));
     this.#dataDir = dataDir;
     const remembered = dataDir.rememberedPeers();
@@ -127,7 +131,7 @@ export class AgentDriver {
   static async start(options: AgentDriverOptions): Promise<AgentDriver> {
     const { blackBox = new BlackBox() } = options;
     const driver = new AgentDriver(options, blackBox);
-    driver.#streams = await openStreams(options, driver.#steps);
+    driver.#streams = await openStreams(options, driver.#steps, driver.memberTls);
     try {
       driver.#membership = await startMembership(options, blackBox, {
         onInput: (input) => driver.#steps.enqueue(input),
@@ -291,13 +295,8 @@ export class AgentDriver {
     return this.#streams?.isShutOut ?? false;
   }
 
-  get revokedMembers(): readonly string[] {
-    return this.#revokedMembers;
-  }
-
   /** Closes the streams of these revoked members, and rejects their streams and datagrams from now on. */
   blockRevokedMembers(nodes: readonly string[]): void {
-    this.#revokedMembers = nodes;
     this.#membership?.blockRevokedMembers(nodes);
     this.#streams?.blockRevokedMembers(nodes);
   }

@@ -60,7 +60,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
   const liveSecurity = security && watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => liveSecurity?.close());
   if (liveSecurity !== undefined) keepFleetIdentityRecorded(dataDir.databasePath, liveSecurity, log);
-  closing.add(time.run({ driver, dataDir, objects, credentials: () => liveSecurity?.credentials, onFatal }));
+  closing.add(time.run({ driver, dataDir, objects, onFatal }));
 
   const metrics = openMetrics({ database, driver, dataDir, role: tier.role, version, security: liveSecurity });
   const schemas = new SchemaWatch(database, log, schemaFiles);

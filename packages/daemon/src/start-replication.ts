@@ -15,6 +15,7 @@ import { defaultWatchdogConfig } from "./membership/watchdog.ts";
 import type { DaemonConfig } from "./config/config.ts";
 import type { DaemonOptions } from "./daemon-parts.ts";
 import type { SchemaFiles } from "./schema/schema-files.ts";
+import { tlsBeforeStart } from "./security/transport.ts";
 import { Timekeeper } from "./time/timekeeper.ts";
 
 /** Checks this host's clock against the seeds, and against the members that were alive when this agent last ran. */
@@ -26,7 +27,7 @@ export async function openTime(
   const open = async (): Promise<Timekeeper> => {
     const lastLivePeers = DataDir.peersIn(config.node_dir).filter(({ state }) => isUpFor("work", state));
     const peerAddresses = lastLivePeers.map(({ address }) => address);
-    return Timekeeper.open([...config.gossip.seeds, ...peerAddresses], security?.credentials);
+    return Timekeeper.open([...config.gossip.seeds, ...peerAddresses], tlsBeforeStart(config, security));
   };
   if (link !== undefined) return link.keepTime(open);
   const time = await open();

@@ -1,11 +1,16 @@
 /** Turns everything that happens on _streams_, the TCP connections between members, into inputs for replication. */
+import type { MemberTls } from "@patina/security";
 import type { AgentDriverOptions } from "./driver-options.ts";
 import { type StreamEvents, Streams } from "./io/streams.ts";
 import type { StepRunner } from "./step-runner.ts";
 
 /** Starts listening at the gossip address. */
-export async function openStreams(options: AgentDriverOptions, steps: StepRunner): Promise<Streams> {
-  const { gossip, security, tellTime, database, link } = options;
+export async function openStreams(
+  options: AgentDriverOptions,
+  steps: StepRunner,
+  memberTls: MemberTls | undefined,
+): Promise<Streams> {
+  const { gossip, tellTime, database, link } = options;
   const events: StreamEvents = {
     onOpened: (stream, direction, node) => {
       steps.enqueue({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
@@ -21,5 +26,5 @@ export async function openStreams(options: AgentDriverOptions, steps: StepRunner
     cluster: database.cluster,
     answerPoll: (generation) => link?.answerPoll(generation),
   };
-  return Streams.open(gossip.address, events, security?.credentials);
+  return Streams.open(gossip.address, events, memberTls);
 }

@@ -20,7 +20,7 @@ interface Put {
 
 process.once("disconnect", () => process.exit()); // The benchmark has ended, failed or was stopped.
 const { path, credentials, node, far } = JSON.parse(process.argv[2] ?? "") as PipelineOrder;
-const gate = new MemberTls(parseCredentials(credentials));
+const gate = new MemberTls(parseCredentials(credentials), []);
 const db = new BareDatabase(path, far === undefined ? "NORMAL" : "FULL", "thread");
 
 function keep({ id, app, address, updated_ms: n }: Put): void {

@@ -157,8 +157,11 @@ async function workerRequestsTo(server: Recorder): Promise<string[]> {
   }
 }
 
-async function serveAsRouter(pair = must(pairsOf(keysAt("router-2"))[0], "the router's key")): Promise<Recorder> {
-  const server = await Recorder.inPlaceOf(site.agent("router-2"), pair);
+async function serveAsRouter(
+  pair = must(pairsOf(keysAt("router-2"))[0], "the router's key"),
+  listener: "api.address" | "gossip.address" = "api.address",
+): Promise<Recorder> {
+  const server = await Recorder.inPlaceOf(site.agent("router-2").address(listener), pair);
   onTestFinished(() => server.stop());
   return server;
 }
@@ -366,6 +369,13 @@ describe("an installed fleet", OPTIONS, () => {
       await untilRevokedAt(site.targets, nodeOf(keysAt("router-2")));
       await expectRow("A revoked router's keys", copyOfKeysAt("router-2"));
       expect(await workerRequestsTo(server)).toEqual([]);
+    });
+
+    test("the other router asks nothing at the revoked router's gossip port", async () => {
+      const server = await serveAsRouter(undefined, "gossip.address");
+      const { ip } = site.agent("router-1").host;
+      await until("router-1 has tried the server", () => server.closed.includes(ip), PATIENCE_MS);
+      expect(server.requests).toEqual([]);
     });
   });
 

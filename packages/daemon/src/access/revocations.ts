@@ -4,9 +4,10 @@
  * disappears from the database, the agent writes the row again.
  */
 import type { Revocation } from "@patina/api";
-import { AppError, type RowWrite } from "@patina/base";
+import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { hostOf } from "@patina/security";
 import type { ReplicatedDatabase } from "@patina/database";
+import { Database } from "@patina/sqlite";
 import { systemNow } from "@patina/system";
 import { countRevocations, readRevocations, revocationRow } from "./token-rows.ts";
 
@@ -15,6 +16,24 @@ import { countRevocations, readRevocations, revocationRow } from "./token-rows.t
  * tokens are simply deleted.
  */
 const REVOCATIONS_MAX = 20_000;
+
+/** Reads a cluster's revoked hosts from a database that is not open yet. A missing or unreadable file knows of none. */
+export function revokedHostsIn(path: string, cluster: string): readonly string[] {
+  let db: Database | undefined;
+  try {
+    const file = (db = new Database(path, { readonly: true, fileMustExist: true }));
+    const read: ReplicatedDatabase["read"] = (sql, params = []) =>
+      file
+        .prepare<unknown[], SqlValue[]>(sql)
+        .raw()
+        .all(...params);
+    return new Revocations({ read }).hostsOf(cluster);
+  } catch {
+    return [];
+  } finally {
+    db?.close();
+  }
+}
 
 export class Revocations {
   readonly #database: Pick<ReplicatedDatabase, "read">;

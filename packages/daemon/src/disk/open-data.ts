@@ -22,6 +22,7 @@ import { generationIn, type ReplicatedDatabase } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { DaemonParts } from "../daemon-parts.ts";
 import { askGeneration } from "../io/generation-question.ts";
+import { tlsBeforeStart } from "../security/transport.ts";
 
 interface OpenedData {
   /** Tracks which object store holds the cluster's checkpoints. Undefined if none is configured. */
@@ -60,7 +61,8 @@ export async function openData(
     : await restoreIfNecessary(config, credentials, log, {
         location: agentStore?.location, // The store may have moved since the configuration was written.
         databasePath: copyBeforeRestore?.databasePath,
-        generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
+        generationAtSeeds: async () =>
+          askGeneration(config.gossip.seeds, config.cluster.name, tlsBeforeStart(config, security)),
         onAdopted: (adopted, current) => {
           restored = adopted.restored;
           link?.onAdopted(adopted, current);

@@ -6,9 +6,10 @@
  */
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
-import type { ClusterId } from "@patina/base";
+import type { ClusterId, NodeId } from "@patina/base";
+import type { Member } from "@patina/membership";
 import type { PollAnswer, PollResponse } from "@patina/replication";
-import { type Credentials, MemberTls } from "@patina/security";
+import type { MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
 
 export const GENERATION_PATH = "/generation";
@@ -26,16 +27,17 @@ const POLLED_WITHIN_MS = 10_000;
 /** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
-/** Parsing the certificates would take longer than the rest of a poll. */
-const pollTls = new WeakMap<Credentials, MemberTls>();
-
 interface Question {
   readonly cluster: string;
   readonly address: string;
+  /** The member that must respond. Without it, any member may. */
+  readonly node?: NodeId;
   readonly tls: MemberTls | undefined;
   readonly headers?: Record<string, string>;
   readonly signal: AbortSignal;
 }
+
+export type PolledPeer = Pick<Member, "nodeId" | "address">;
 
 export function generationHeaderOf({ name, generation }: ClusterId): string {
   return `${name} ${generation}`;
@@ -48,10 +50,9 @@ export function generationHeaderOf({ name, generation }: ClusterId): string {
 export async function askGeneration(
   addresses: readonly string[],
   cluster: string,
-  credentials: Credentials | undefined,
+  tls: MemberTls | undefined,
 ): Promise<number | undefined> {
   const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-  const tls = credentials && new MemberTls(credentials);
   // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
   const responses = addresses
     .slice(0, ASKED_MAX)
@@ -62,15 +63,14 @@ export async function askGeneration(
 
 /** `known` is the highest generation that this agent has read in a store. A member below it checks its own store. */
 export async function pollPeer(
-  address: string,
+  { nodeId: node, address }: PolledPeer,
   known: ClusterId,
-  credentials: Credentials | undefined,
+  tls: MemberTls | undefined,
 ): Promise<PollAnswer> {
   const headers = { [RESTORE_HEADER]: String(known.generation) };
   const signal = AbortSignal.timeout(POLLED_WITHIN_MS);
   try {
-    const tls = credentials && pollTls.getOrInsertComputed(credentials, (it) => new MemberTls(it));
-    return (await ask({ address, cluster: known.name, tls, signal, headers })) ?? "silent";
+    return (await ask({ address, node, cluster: known.name, tls, signal, headers })) ?? "silent";
   } catch (thrown) {
     // A member that is closing its port resets the connections that it has not read yet.
     const isClosed = ["ECONNREFUSED", "ECONNRESET"].includes((thrown as NodeJS.ErrnoException).code ?? "");
@@ -89,8 +89,8 @@ async function ask(question: Question): Promise<PollResponse | undefined> {
 }
 
 /** Throws if the member does not respond. */
-async function fetchHeaders({ address, tls, signal, headers = {} }: Question): Promise<IncomingHttpHeaders> {
-  const socket = tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
+async function fetchHeaders({ address, node, tls, signal, headers = {} }: Question): Promise<IncomingHttpHeaders> {
+  const socket = tls?.dial({ ...parseAddress(address), node }) ?? connect(parseAddress(address));
   return new Promise<IncomingHttpHeaders>((resolve, reject) => {
     const options = { path: GENERATION_PATH, createConnection: () => socket, signal, headers };
     request(options, (response) => resolve(response.headers))

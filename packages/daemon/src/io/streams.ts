@@ -9,14 +9,19 @@
  */
 import type { IncomingMessage, Server } from "node:http";
 import type { Server as SecureServer } from "node:https";
-import { connect, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { messageOf, type NodeId } from "@patina/base";
-import { type Credentials, dialRefusalOf, MemberTls, type Peer, refusalOf } from "@patina/security";
+import { type Credentials, dialRefusalOf, type MemberTls, type Peer } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
-import { listenError, parseAddress, unmapped } from "@patina/system";
-import { CONNECTIONS_MAX, createGossipServer, type GossipAnswers, HANDSHAKE_TIMEOUT_MS } from "./gossip-server.ts";
+import { listenError, parseAddress } from "@patina/system";
+import {
+  CONNECTIONS_MAX,
+  createGossipServer,
+  type GossipAnswers,
+  HANDSHAKE_TIMEOUT_MS,
+  REVOKED,
+} from "./gossip-server.ts";
 import { ConnectAttempts } from "./connect-attempts.ts";
 import type { InputQueue } from "./input-queue.ts";
 import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.ts";
@@ -25,8 +30,6 @@ import { defaultPings, type PingLimits, StreamPinger } from "./stream-pinger.ts"
  * The limit is larger than any valid frame. A batch of changes stays far below it, unless it is one very large change.
  */
 const FRAME_BYTES_MAX = 32 << 20;
-/** The HTTP status that tells a connecting member that it has been revoked. */
-const REVOKED = 410;
 const FRAME_OPTIONS = {
   maxPayload: FRAME_BYTES_MAX,
   perMessageDeflate: false,
@@ -56,8 +59,6 @@ export interface StreamEvents extends GossipAnswers {
   readonly onFlushed: (stream: string, bytes: number) => void;
   /** `isPortClosed` is true if the host has responded that nothing listens at the address. */
   readonly onClosed: (stream: string, reason: string, isPortClosed: boolean) => void;
-  /** Is called if one end has rejected the other end's certificate, or has received no certificate. */
-  readonly onRefused: (from: string, reason: string) => void;
 }
 
 export class Streams {
@@ -73,38 +74,30 @@ export class Streams {
   /** True once a member with a valid certificate has responded that this node is revoked. */
   isShutOut = false;
 
-  private constructor(
-    listener: Server | SecureServer,
-    memberTls: MemberTls | undefined,
-    events: StreamEvents,
-    pings: PingLimits,
-  ) {
-    this.#listener = listener;
+  private constructor(memberTls: MemberTls | undefined, events: StreamEvents, pings: PingLimits) {
+    this.#listener = createGossipServer(memberTls, events, (request, head, peer) => this.#accept(request, head, peer));
+    this.#listener.maxConnections = CONNECTIONS_MAX;
     this.#memberTls = memberTls;
     this.#events = events;
     this.#pinger = new StreamPinger(pings);
-    listener.on("upgrade", (request, socket, head) => this.#accept(request, socket, head));
-    listener.on("tlsClientError", (thrown: NodeJS.ErrnoException, socket: TLSSocket) => {
-      events.onRefused(addressOf(socket), refusalOf(thrown, socket));
-    });
   }
 
-  /** Listens; without `credentials`, in plaintext. Throws `port-in-use` or `config-invalid`. */
+  /** Listens; without `memberTls`, in plaintext. Throws `port-in-use` or `config-invalid`. */
   static async open(
     address: string,
     events: StreamEvents,
-    credentials?: Credentials,
+    memberTls?: MemberTls,
     pings = defaultPings,
   ): Promise<Streams> {
     const { host, port } = parseAddress(address);
-    const memberTls = credentials === undefined ? undefined : new MemberTls(credentials);
-    const listener = createGossipServer(memberTls, events);
-    listener.maxConnections = CONNECTIONS_MAX;
+    const streams = new Streams(memberTls, events, pings);
     await new Promise<void>((resolve, reject) => {
-      listener.once("error", (thrown) => reject(listenError(thrown, "gossip", address)));
-      listener.listen(port, host, resolve);
+      streams.#listener.once("error", reject).listen(port, host, resolve);
+    }).catch((thrown: Error) => {
+      streams.#pinger.stop();
+      throw listenError(thrown, "gossip", address);
     });
-    return new Streams(listener, memberTls, events, pings);
+    return streams;
   }
 
   /**
@@ -205,22 +198,13 @@ export class Streams {
     await new Promise<void>((resolve) => this.#listener.close(() => resolve()));
   }
 
-  /** Authenticates an incoming connection, and upgrades it to a stream. In plaintext, any connection is accepted. */
-  #accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const verdict = this.#memberTls?.authenticate(socket);
-    if (verdict !== undefined && "refused" in verdict) {
-      this.#events.onRefused(addressOf(request.socket), verdict.refused);
-      socket.on("error", () => undefined); // The client may be gone before it reads the answer.
-      const status = verdict.refused === "revoked" ? `${REVOKED} Gone` : "403 Forbidden";
-      socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy());
-      return;
-    }
-    this.#webSocketServer.handleUpgrade(request, socket, head, (accepted) => {
+  #accept(request: IncomingMessage, head: Buffer, peer: Peer | undefined): void {
+    this.#webSocketServer.handleUpgrade(request, request.socket, head, (accepted) => {
       const stream = `in-${++this.#incomingCount}`;
       this.#pinger.add(accepted, request.socket);
-      this.#register(stream, accepted, () => verdict?.node);
-      this.#notePeer(accepted, verdict);
-      this.#events.onOpened(stream, "in", verdict?.node);
+      this.#register(stream, accepted, () => peer?.node);
+      this.#notePeer(accepted, peer);
+      this.#events.onOpened(stream, "in", peer?.node);
     });
   }
 
@@ -259,8 +243,4 @@ export class Streams {
       this.#events.onClosed(stream, reason, isPortClosed);
     });
   }
-}
-
-function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return remoteAddress === undefined ? "a peer that is gone" : `${unmapped(remoteAddress)}:${remotePort}`;
 }

@@ -19,6 +19,7 @@ import {
   Sealer,
   type Security,
   useNewestKey,
+  MemberTls,
 } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { ReplicatedDatabase } from "@patina/database";
@@ -315,7 +316,7 @@ describe("refuses and counts, without any other effect:", () => {
       const greeting = greetings[stream as keyof typeof greetings];
       streams.send(stream, encodeFrame({ kind: "hello", protocol: PROTOCOL, ...greeting }));
     };
-    const streams = await Streams.open(addressOf(4), { ...events, onOpened }, credentials);
+    const streams = await Streams.open(addressOf(4), { ...events, onOpened }, new MemberTls(credentials, []));
     closing.push(() => streams.stop());
     for (const stream of Object.keys(greetings)) streams.dial(stream, idOf(1), addressOf(1));
     await eventually(() => expect(told.toSorted()).toEqual(["straggler", "thief"]));

@@ -26,7 +26,7 @@ export interface SignerCall {
   readonly region: string;
   /** The public keys of the operator's CAs. */
   readonly authorityKeys: readonly KeyObject[];
-  readonly isRevoked?: (id: string) => boolean;
+  readonly isRevoked: (id: string) => boolean;
   /** The caller's certificate, if it has one. */
   readonly identity?: KeyPair;
   /** Builds the request body. It receives this host's IP address on the connection to the signer. */
@@ -94,10 +94,7 @@ async function exchange(call: SignerCall, check: (leaf: X509Certificate) => void
 }
 
 /** Throws `signer-untrusted`, with a remedy, unless the certificate belongs to a valid signer of the region. */
-function assertSigner(
-  leaf: X509Certificate,
-  { url, region, authorityKeys, isRevoked = () => false }: SignerCall,
-): void {
+function assertSigner(leaf: X509Certificate, { url, region, authorityKeys, isRevoked }: SignerCall): void {
   const purpose = { kind: "signer", cluster: region, authorityKeys } as const;
   const trust = { authoritiesOf: () => [], isRevoked };
   const verdict = judgeCertificate(new ParsedCertificate(leaf), purpose, trust, systemNow().wallMs);

@@ -3,10 +3,13 @@
  * loads them, and watches their files for changes. Otherwise it checks that the configuration explicitly allows
  * plaintext.
  */
+import { join } from "node:path";
 import { AppError, must } from "@patina/base";
-import { readSecurity, type Role, type Security, type SecurityPaths } from "@patina/security";
+import { DATABASE_FILE } from "@patina/checkpoint";
+import { MemberTls, readSecurity, type Role, type Security, type SecurityPaths } from "@patina/security";
 import { isLoopback, parseAddress, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
+import { revokedHostsIn } from "../access/revocations.ts";
 import { type AgentDriver } from "../agent-driver.ts";
 import type { DaemonConfig } from "../config/config.ts";
 import { SecurityWatch } from "./security-watch.ts";
@@ -26,6 +29,14 @@ export async function loadTransportSecurity(config: DaemonConfig, role: Role): P
   if (paths !== undefined) return readSecurity(paths, config.cluster.name, role);
   checkPlaintext(config);
   return undefined;
+}
+
+/** For the questions that an agent asks its peers before it has opened its database. */
+export function tlsBeforeStart(
+  { node_dir: nodeDir, cluster }: DaemonConfig,
+  security: Security | undefined,
+): MemberTls | undefined {
+  return security && new MemberTls(security.credentials, revokedHostsIn(join(nodeDir, DATABASE_FILE), cluster.name));
 }
 
 /** Applies changes of the security files to a running agent, until closed. */

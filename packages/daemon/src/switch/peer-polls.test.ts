@@ -13,7 +13,8 @@ test("a slow peer counts as silent, and a later poll takes its response", async 
   await once(peer, "listening");
   const address = `127.0.0.1:${(peer.address() as AddressInfo).port}`;
   const polls = new PeerPolls(10);
-  const poll = async (): Promise<unknown> => polls.poll(address, { name: "iad", generation: 1 }, undefined);
+  const poll = async (): Promise<unknown> =>
+    polls.poll({ nodeId: "peer", address }, { name: "iad", generation: 1 }, undefined);
 
   expect([await poll(), await poll()]).toEqual(["silent", "silent"]);
   await expect.poll(() => waiting.length).toBe(1);

@@ -244,12 +244,12 @@ export class SwitchDriver {
   }
 
   async #poll(node: string, generation: number): Promise<void> {
-    const { config, security } = this.#parts;
-    const { address } = must(
+    const { config, driver } = this.#parts;
+    const peer = must(
       this.#known.find(({ nodeId }) => nodeId === node),
       "a known peer",
     );
-    const answer = await this.#polls.poll(address, { name: config.cluster.name, generation }, security?.credentials);
+    const answer = await this.#polls.poll(peer, { name: config.cluster.name, generation }, driver.memberTls);
     this.handle({ kind: "polled", node, answer });
   }
 }

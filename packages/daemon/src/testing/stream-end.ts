@@ -1,5 +1,5 @@
 /** One end of streams on a real socket, with a log of its events. */
-import type { Credentials } from "@patina/security";
+import { type Credentials, MemberTls } from "@patina/security";
 import type { PingLimits } from "../io/stream-pinger.ts";
 import { type StreamEvents, Streams } from "../io/streams.ts";
 
@@ -33,7 +33,7 @@ export class End {
       };
       let streams: Streams;
       try {
-        streams = await Streams.open(address, events, credentials, pings);
+        streams = await Streams.open(address, events, credentials && new MemberTls(credentials, []), pings);
       } catch {
         continue; // The port is taken.
       }
@@ -61,6 +61,10 @@ export class End {
 
   slowDown(factor: number): void {
     this.#streams.slowdown = factor;
+  }
+
+  revoke(node: string): void {
+    this.#streams.blockRevokedMembers([node]);
   }
 
   replace(credentials: Credentials): void {

@@ -11,7 +11,7 @@
  */
 import { type AppError, type ClockFault, isUpFor, type Now, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
-import { type Credentials, MemberTls } from "@patina/security";
+import type { MemberTls } from "@patina/security";
 import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.ts";
 import { askTime, timeHeaderOf } from "../io/time-question.ts";
@@ -22,7 +22,6 @@ import { raiseLimitToStoreTime, removeLimitIfOnlyMember, setInitialLimit } from 
 export interface RunningParts {
   readonly driver: AgentDriver;
   readonly dataDir: DataDir;
-  readonly credentials: () => Credentials | undefined;
   /** The object store for backups, if there is one. Its clock is independent of this host's. */
   readonly objects: { now(): Promise<number> } | undefined;
   readonly onFatal: (error: AppError) => void;
@@ -52,9 +51,9 @@ export class Timekeeper {
     this.#fallbackAddresses = [...new Set(addresses)];
   }
 
-  static async open(addresses: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
+  static async open(addresses: readonly string[], tls: MemberTls | undefined): Promise<Timekeeper> {
     const keeper = new Timekeeper(addresses);
-    await keeper.#runRound([], credentials, START_WITHIN_MS);
+    await keeper.#runRound([], tls, START_WITHIN_MS);
     return keeper;
   }
 
@@ -134,7 +133,7 @@ export class Timekeeper {
     this.#startRoundIfDue(parts, host);
   }
 
-  #startRoundIfDue({ driver, credentials }: RunningParts, host: Now): void {
+  #startRoundIfDue({ driver }: RunningParts, host: Now): void {
     // A new fault of the clock brings the next round forward.
     this.#schedule.noteFault(this.#clock.fault(host)?.kind);
     // So does a rise of this agent's SWIM incarnation: the host has missed probes, perhaps in a short suspension.
@@ -143,22 +142,13 @@ export class Timekeeper {
     this.#schedule.onRoundStarted();
     const liveAddresses = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
     this.#isInRound = true;
-    void this.#runRound(liveAddresses, credentials(), ANSWER_WITHIN_MS, driver.revokedMembers).finally(
-      () => (this.#isInRound = false),
-    );
+    void this.#runRound(liveAddresses, driver.memberTls, ANSWER_WITHIN_MS).finally(() => (this.#isInRound = false));
   }
 
   /** Runs one round. It asks some live members for the time or, if there are none, some seeds and former members. */
-  async #runRound(
-    liveAddresses: readonly string[],
-    credentials: Credentials | undefined,
-    withinMs: number,
-    revokedMembers: readonly string[] = [],
-  ): Promise<void> {
+  async #runRound(liveAddresses: readonly string[], tls: MemberTls | undefined, withinMs: number): Promise<void> {
     const candidates = liveAddresses.length > 0 ? liveAddresses : this.#fallbackAddresses;
     const addresses = this.#rng.shuffle([...candidates]).slice(0, PEERS_ASKED_MAX);
-    const tls = credentials && new MemberTls(credentials);
-    tls?.setRevoked(revokedMembers);
     const signal = AbortSignal.timeout(withinMs);
     // Errors are ignored here, because a separate health warning reports seeds that do not respond.
     const answers = await Promise.all(

@@ -60,6 +60,7 @@ async function ask(
     path: API.enrol.path,
     region: token.region,
     authorityKeys: [token.authorityKey],
+    isRevoked: () => false, // A host that is enrolling has no data yet.
     body: async (localAddress) => {
       address = wanted ?? canonicalHost(localAddress) ?? localAddress;
       return signEnrolmentRequest({ token: tokenText, name, address }, key);

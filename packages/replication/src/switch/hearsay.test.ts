@@ -28,7 +28,7 @@ function judge(self: string, progress: Peers, nowMs = 0, confirmedMs?: number): 
     nowMs,
     self,
     generation: 1,
-    members: [self, ...asked],
+    members: [self, ...asked.filter((node) => node !== "removed")],
     asked,
     peers: Object.fromEntries(polled),
   });
@@ -45,6 +45,12 @@ test.each<[string, Peers, boolean]>([
   ["none has switched", { a: "blocked", b: "waiting" }, false],
   ["only half have switched", { a: "settled", b: "unaware" }, false],
   ["the other has only heard of it too", { a: "settled", b: "unconfirmed" }, false],
+  ["only a host that is not on the roster has switched", { removed: "settled" }, false],
+  [
+    "its only peer has switched, and a host that is not on the roster has not",
+    { a: "settled", removed: "unaware" },
+    true,
+  ],
   ["a poll is still under way", { a: "settled", b: "settled", c: undefined }, false],
 ])("if %s", (_, peers, isLeftBehind) => {
   expect(judge("z", peers) !== undefined).toBe(isLeftBehind);

@@ -9,16 +9,17 @@ export interface HearsayFacts {
   readonly nowMs: number;
   readonly self: string;
   readonly generation: number;
-  /** All members of the agent's generation, whether or not they respond. */
+  /** All members of the agent's generation, whether or not they respond. What any other peer says does not count. */
   readonly members: readonly string[];
-  /** The members that are being polled. */
+  /** The peers that are being polled. */
   readonly asked: readonly string[];
   readonly peers: Sightings;
 }
 
 /** Returns when the peers last confirmed that they have left this agent behind, or undefined if they have not. */
 export function judgeHearsay(confirmedMs: number | undefined, facts: HearsayFacts): number | undefined {
-  const { nowMs, generation, asked, peers } = facts;
+  const { nowMs, generation, members, peers } = facts;
+  const asked = facts.asked.filter((node) => members.includes(node));
   const responding = asked.filter((node) => peers[node]?.generation !== undefined);
   const witnesses = responding.filter((node) => isWitness(peers[node], generation));
   const isMost = 2 * witnesses.length > responding.length;

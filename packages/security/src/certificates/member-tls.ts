@@ -60,9 +60,11 @@ export class MemberTls {
   #dialContext: SecureContext | undefined;
   #revoked: ReadonlySet<string> = new Set();
 
-  constructor(credentials: Credentials) {
+  /** `revoked` lists the cluster's revoked members. */
+  constructor(credentials: Credentials, revoked: readonly NodeId[]) {
     this.#credentials = credentials;
     this.#authorities = authoritiesIn(credentials);
+    this.setRevoked(revoked);
   }
 
   /**

@@ -12,7 +12,7 @@ import {
   type Member,
   type Message,
 } from "@patina/membership";
-import type { Credentials, Keyring } from "@patina/security";
+import { type Credentials, type Keyring, MemberTls } from "@patina/security";
 import { newCounter, parseAddress, systemNow } from "@patina/system";
 
 export interface StandInOptions {
@@ -89,7 +89,7 @@ export class StandIn {
         return timeHeaderOf(this.member.nodeId, { clockOffsetMs: offsetMs, trustedOffsetMs: offsetMs });
       },
     };
-    this.#streams = await Streams.open(this.member.address, events, credentials);
+    this.#streams = await Streams.open(this.member.address, events, new MemberTls(credentials, []));
   }
 
   async stop(): Promise<void> {

@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:https";
 import type { Socket } from "node:net";
 import type { KeyPair } from "@patina/security";
-import type { Target } from "./site.ts";
 
 export class Recorder {
   readonly requests: { readonly from: string; readonly path: string; readonly authorization: string }[] = [];
@@ -24,8 +23,8 @@ export class Recorder {
     });
   }
 
-  static async inPlaceOf({ api }: Target, pair: KeyPair): Promise<Recorder> {
-    const [recorder, { hostname, port }] = [new Recorder(pair), new URL(api)];
+  static async inPlaceOf(address: string, pair: KeyPair): Promise<Recorder> {
+    const [recorder, [hostname, port]] = [new Recorder(pair), address.split(":")];
     await once(recorder.#server.listen(Number(port), hostname), "listening");
     return recorder;
   }

@@ -10,6 +10,7 @@ import {
   type Call,
   overAdminSocket,
   overDns,
+  overGossipPort,
   overHttp,
   overPostgres,
   overWebSocket,
@@ -202,7 +203,10 @@ export const LISTENERS: Readonly<Record<ListenerKey, (target: Target) => Way[]>>
   "corrosion.postgres_address": postgresWays,
   "postgres.address": postgresWays,
   // Members accept any row that arrives on a replication stream.
-  "gossip.address": () => [way(overWebSocket, "Write", "GET /", "", { isUnmarked: true })],
+  "gossip.address": () => [
+    way(overWebSocket, "Write", "GET /", "", { isUnmarked: true }),
+    ...["time", "generation"].map((path) => way(overGossipPort, "Write", `GET /${path}`, "", { isUnmarked: true })),
+  ],
   "api.address": apiWays,
   "api.local.address": apiWays,
 };

@@ -69,6 +69,19 @@ export async function overHttp(call: Call): Promise<Reply> {
   return { outcome, text };
 }
 
+/** The gossip port refuses most certificates by ending the handshake. */
+function isRefusedHandshake({ code = "" }: NodeJS.ErrnoException): boolean {
+  return /^(ECONNRESET|EPIPE|ERR_SSL_)/.test(code);
+}
+
+/** A plain request to the gossip port, which either answers it or refuses the caller. */
+export async function overGossipPort(call: Call): Promise<Reply> {
+  const reply = await overHttp(call).catch((error: NodeJS.ErrnoException) => {
+    if (!isRefusedHandshake(error)) throw error;
+  });
+  return reply?.outcome === "done" ? reply : { outcome: "refused", text: "" };
+}
+
 /** Sends the body, and reads the messages. Without a body, it only opens the socket. */
 export async function overWebSocket(call: Call): Promise<Reply> {
   const { address, path, body, headers = {}, tls, upTo } = call;
@@ -78,9 +91,8 @@ export async function overWebSocket(call: Call): Promise<Reply> {
   return new Promise<Reply>((resolve, reject) => {
     setTimeout(() => reject(new Error(`no complete answer: ${text}`)), PATIENCE_MS).unref();
     socket.on("unexpected-response", () => resolve({ outcome: "refused", text }));
-    // The gossip port refuses a certificate by ending the handshake.
     socket.on("error", (error: NodeJS.ErrnoException) =>
-      /^(ECONNRESET|EPIPE|ERR_SSL_)/.test(error.code ?? "") ? resolve({ outcome: "refused", text }) : reject(error),
+      isRefusedHandshake(error) ? resolve({ outcome: "refused", text }) : reject(error),
     );
     socket.on("open", () => (body === "" ? resolve({ outcome: "done", text }) : socket.send(body)));
     socket.on("message", (data: Buffer) => {

@@ -72,6 +72,7 @@ export type {
 } from "./ports.ts";
 export { errorOf, problemOf, problemResponse } from "./problem.ts";
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.ts";
+export { closeAfterDroppedRequests } from "./server/dropped-requests.ts";
 export type { Certificate } from "./server/optional-tls.ts";
 export { type LastingPort, openLastingPort, type Service } from "./server/lasting-port.ts";
 export type { RequestGate, RequestKind, RequestProtocol } from "./server/request-gate.ts";

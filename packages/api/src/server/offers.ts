@@ -2,9 +2,9 @@
  * Ignores a client's offer to upgrade to any protocol but WebSocket, as a server may (RFC 9110, 7.8). Java's client and
  * `curl --http2` offer `h2c` with every plain request, and Node would treat each of those as an upgrade.
  *
- * Node's parser still sees the offer. It drops any request that is pipelined behind it, and it reports no errors until
- * it has read the next request's headers, so malformed input runs into a timeout. Neither affects a correct client,
- * except that its next headers may be too large.
+ * Node's parser still sees the offer, and reports no errors until it has read the next request's headers. Malformed
+ * input therefore runs into a timeout. That does not affect a correct client, except that its next headers may be too
+ * large.
  */
 import { IncomingMessage, type Server } from "node:http";
 import type { Socket } from "node:net";

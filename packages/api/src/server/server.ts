@@ -16,6 +16,7 @@ import { problemResponse } from "../problem.ts";
 import type { Level } from "../rights.ts";
 import { type DirectRoute, withFastPath } from "./direct-route.ts";
 import { openLastingPort } from "./lasting-port.ts";
+import { closeAfterDroppedRequests } from "./dropped-requests.ts";
 import { limitHeadersAfterOffers, ServerRequest } from "./offers.ts";
 import { limitPipelining } from "./pipelining.ts";
 import { destroyOnError, type ListenAt, type Port, type PortOptions, type Protocol } from "./port.ts";
@@ -97,6 +98,7 @@ function httpServer(gate: RequestGate, limits: ServerLimits, hasSockets: boolean
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   const closeUpgraded = hasSockets ? takeUpgrades(server, limits.upgradeWaitMs, gate.onUpgrade.bind(gate)) : undefined;
   limitHeadersAfterOffers(server, headerBytesMax);
+  closeAfterDroppedRequests(server);
   server.emit("listening"); // Node starts to time out stalled requests only after this event.
   return {
     onConnection: (socket) => void server.emit("connection", socket),

@@ -96,6 +96,49 @@ describe("a request that offers another protocol", () => {
     socket.destroy();
   });
 
+  describe.each([
+    ["first", []],
+    ["later", ["/livez"]],
+  ])("as the %s request of its connection", (_, before) => {
+    const open = async (): Promise<{ socket: Socket; answers: () => string }> => {
+      const socket = connect(server.port, "127.0.0.1").on("error", () => undefined);
+      onTestFinished(() => void socket.destroy());
+      let answers = "";
+      socket.on("data", (bytes) => (answers += String(bytes)));
+      for (const path of before) socket.write(plain(path));
+      await expect.poll(() => answers.split("\nalive").length - 1).toBe(before.length);
+      answers = "";
+      return { socket, answers: () => answers };
+    };
+    const offer = (body: string): string =>
+      head(
+        "POST",
+        "/livez",
+        `Host: x\r\nConnection: upgrade\r\nUpgrade: h2c\r\nContent-Length: ${body.length}\r\n\r\n`,
+      ) + body;
+
+    test.each([
+      ["no body", ""],
+      ["a small body", "one"],
+      ["a large body", "x".repeat(200_000)],
+    ])("with %s never lets a pipelined request get another's response", async (_kind, body) => {
+      const { socket, answers } = await open();
+      socket.write(offer(body) + plain("/later"));
+      await expect.poll(() => answers().endsWith(`\r\n\r\n${body}`)).toBe(true);
+      socket.write(plain("/livez"));
+      await expect.poll(() => socket.readableEnded || socket.destroyed || answers().endsWith("alive")).toBe(true);
+      expect(answers().match(/HTTP\/1\.1 \d+/g)).toEqual(["HTTP/1.1 200"]);
+    });
+
+    test("leaves the connection open if only an empty line follows it", async () => {
+      const { socket, answers } = await open();
+      socket.write(`${offer("one")}\r\n`);
+      await expect.poll(answers).toMatch(/one$/);
+      socket.write(plain("/livez"));
+      await expect.poll(answers).toMatch(/alive$/);
+    });
+  });
+
   test("is an ordinary request at a WebSocket's path too, and a WebSocket can follow it", async () => {
     const socket = await dial(head("GET", "/v1/echo", "Upgrade: h2c\r\n"));
     expect(String(await once(socket, "data"))).toMatch(/^HTTP\/1\.1 404 .*keep-alive/s);

@@ -6,7 +6,7 @@
 import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
-import type { Protocol, RequestGate, RequestProtocol } from "@patina/api";
+import { closeAfterDroppedRequests, type Protocol, type RequestGate, type RequestProtocol } from "@patina/api";
 import type { CorrosionAgent } from "../ports.ts";
 import { withCaughtUpCheck } from "./caught-up.ts";
 import type { Request, Response } from "./exchange.ts";
@@ -35,6 +35,7 @@ export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): R
 function httpServers(gate: RequestGate, { silentMs, streamsMax, connectionsMax }: CorrosionAgent["limits"]): Protocol {
   const listener = (request: Request, response: Response): void => gate.onRequest(request, response);
   const http1Server = createServer({ requestTimeout: silentMs, keepAliveTimeout: silentMs }, listener);
+  closeAfterDroppedRequests(http1Server);
   const settings = { maxConcurrentStreams: streamsMax };
   const http2Server = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);
   http2Server.on("session", (session: ServerHttp2Session) => session.setTimeout(silentMs, () => session.close()));

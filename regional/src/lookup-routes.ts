@@ -11,7 +11,7 @@ import { PLACEMENT_STATUS } from "@patina/view-io";
 import type { Context, Hono } from "hono";
 import type { AppReader } from "./machines/app-reader.ts";
 import { machinesOf } from "./machines/machines.ts";
-import { staleMsOf } from "./machines/staleness.ts";
+import { catchUpLagMs, staleMsOf } from "./machines/staleness.ts";
 import { directPlacement } from "./placement/direct-placement.ts";
 import { PlacementFinder } from "./placement/placement.ts";
 import { parseToken, type WriteWaiter } from "./placement/read-your-writes.ts";
@@ -46,7 +46,7 @@ export function addPlacementRoute(
   const finder = new PlacementFinder({
     region: cluster.name,
     appStates,
-    staleMs: () => staleMsOf(daemon),
+    staleMs: () => Math.max(staleMsOf(daemon), catchUpLagMs(daemon)),
     view,
     source,
     isWholeFleet: () => source.isWholeFleet, // True in a fleet that has only this region, and no routers.

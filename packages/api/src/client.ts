@@ -65,6 +65,8 @@ export interface RequestOptions extends CallOptions {
   readonly method?: Method;
   /** Sent as JSON, unless `lines` is set. */
   readonly body?: unknown;
+  /** Further headers of a request with a `body`. */
+  readonly headers?: Readonly<Record<string, string>>;
   /** Objects as NDJSON text. */
   readonly lines?: Uint8Array;
   /** Error statuses whose response is returned instead of thrown, even if its body is an error document. */
@@ -145,9 +147,13 @@ export class PatinaClient {
     return (await this.#callRoute(API.transact, { body: statements })) as TransactionResult;
   }
 
-  /** Returns all rows of a query at once, for small results. */
-  async query(statement: unknown): Promise<{ columns: string[]; rows: unknown[][] }> {
-    return this.#sendConvertingErrors(API.query.path, { method: "POST", body: statement }, { read: resultIn });
+  /**
+   * Returns all rows of a query at once, for small results. Unless `waitsForPeers` is set, an agent that is catching up
+   * responds with its replica as it is.
+   */
+  async query(statement: unknown, { waitsForPeers = false } = {}): Promise<{ columns: string[]; rows: unknown[][] }> {
+    const headers = waitsForPeers ? {} : { "patina-caught-up": "optional" };
+    return this.#sendConvertingErrors(API.query.path, { method: "POST", body: statement, headers }, { read: resultIn });
   }
 
   /**
@@ -268,12 +274,12 @@ export class PatinaClient {
   }
 }
 
-function encodeRequest(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
+function encodeRequest(path: string, { method = "GET", body, lines, headers }: RequestOptions): Ask {
   if (lines !== undefined)
     return { path, method, bytes: lines as Uint8Array<ArrayBuffer>, headers: { "content-type": NDJSON } };
   if (body === undefined) return { path, method };
   const bytes = new TextEncoder().encode(stringifyExactly(body));
-  return { path, method, bytes, headers: { "content-type": "application/json" } };
+  return { path, method, bytes, headers: { ...headers, "content-type": "application/json" } };
 }
 
 function hasField(text: string, field: string | undefined): boolean {

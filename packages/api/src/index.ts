@@ -41,6 +41,7 @@ export type {
   TokensPort,
 } from "./routes/access-ports.ts";
 export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.ts";
+export { admitWhileBehind, type CatchingUp, CAUGHT_UP_HEADER, notCaughtUp } from "./routes/caught-up.ts";
 export { changesIn } from "./routes/schema-routes.ts";
 export { kindOfRequest, serve } from "./serve.ts";
 export { socketOptions } from "./socket-options.ts";

@@ -52,6 +52,7 @@ const RELEASED: Record<Action, (it: Facts) => boolean | undefined> = {
   "accept-writes": () => true,
   "expire-leases": () => true,
   "act-on-probes": () => true,
+  "query-at-once": (it) => it.synced || it.full || it.superseded || it.stuck,
   "list-apps": (it) => it.synced || it.full,
   "finish-list": () => true,
   "report-empty": (it) => it.synced,

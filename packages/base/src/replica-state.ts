@@ -42,6 +42,8 @@ const CONDITIONS = {
   behind: (it) => !it.hasSynced(),
   /** Unlike a replica that is behind and unwritable, this one is worth waiting for. */
   "catching-up": (it) => !it.hasSynced() && !it.refusesWrites(),
+  /** It is catching up, and nothing is known that would keep it from finishing. */
+  "soon-current": (it) => !it.hasSynced() && !it.refusesWrites() && !it.isSuperseded() && !it.isStuck(),
   joining: (it) => it.isJoining(),
   superseded: (it) => it.isSuperseded(),
   stale: (it) => it.staleSinceMs() !== undefined,
@@ -65,6 +67,8 @@ export const FORBIDDEN_WHILE = {
   "be-ready": ["behind", "joining", "disconnected", "left-behind"],
   /** Serve queries, streams and links as an agent that has caught up. Known endpoints are served in every state. */
   serve: ["behind"],
+  /** Run a query without waiting for the peers' changes. */
+  "query-at-once": ["soon-current"],
   /** List all apps. If the replica cannot catch up, its old list is better than none. */
   "list-apps": ["catching-up"],
   /** Tell a subscriber to all apps that it has them all, from which it concludes that any other app is absent. */

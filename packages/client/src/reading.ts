@@ -61,7 +61,7 @@ export async function getRow<Row>(
 }
 
 export function caughtUpHeaders({ acceptBehind }: ClientSettings): Readonly<Record<string, string>> {
-  return acceptBehind ? {} : { "patina-caught-up": "required" };
+  return { "patina-caught-up": acceptBehind ? "optional" : "required" };
 }
 
 export function objectOf<T>(columns: readonly string[], cells: readonly unknown[]): T {

@@ -24,3 +24,12 @@ export const oneOf = (about: string, ...values: readonly string[]): Parameter =>
 
 /** The cursor parameter of paginated lists. */
 export const AFTER = text("The value of `next` from the previous page.");
+
+/** The request header of the routes that read rows, which wait while a starting agent is catching up. */
+export const CAUGHT_UP = {
+  "patina-caught-up": oneOf(
+    "With `required`, an agent that has not caught up rejects the request at once, and with `optional`, it responds at once. By default, it first waits for its peers' changes. If it still has not caught up, it sets this header to `false`.",
+    "required",
+    "optional",
+  ),
+};

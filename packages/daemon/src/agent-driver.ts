@@ -241,6 +241,7 @@ export class AgentDriver {
     | "parkedBytes"
     | "stableRounds"
     | "hasCaughtUpWith"
+    | "isAnyPeerAhead"
   > {
     return this.#agent;
   }

@@ -30,6 +30,7 @@ import { BlackBox } from "./membership/black-box.ts";
 import { Maintenance } from "./maintenance/maintenance.ts";
 import { Integrity } from "./maintenance/integrity.ts";
 import { prepareRestartAboveBoot } from "./replaced-errors.ts";
+import { catchingUpOf } from "./readiness/catch-up-wait.ts";
 import { SchemaFiles } from "./schema/schema-files.ts";
 import { SchemaWatch } from "./schema/schema-watch.ts";
 import { assertCouldReopen } from "./switch/reopening-check.ts";
@@ -89,6 +90,7 @@ export async function assemble(options: DaemonOptions, closing: CleanupStack): P
     readers,
     userWrites: openUserWrites({ config, dataDir, closing }, driver),
     liveQueries,
+    catchingUp: catchingUpOf(driver, config.query.deadline_ms),
     checkpoints: backups?.checkpoints ?? new Checkpoints(undefined),
     agentStore,
     generations: backups?.generations,

@@ -2,7 +2,7 @@
  * The input and the result of starting an agent. A regional agent or a router passes `DaemonOptions` to `Daemon.start`,
  * which creates the `DaemonParts`: the components that the running agent consists of.
  */
-import type { FleetPort } from "@patina/api";
+import type { CatchingUp, FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { LiveQueriesHost, ReaderPool } from "@patina/queries";
@@ -69,6 +69,7 @@ export interface DaemonParts {
   readonly readers: ReaderPool;
   readonly userWrites: UserWrites;
   readonly liveQueries: LiveQueriesHost;
+  readonly catchingUp: CatchingUp;
   readonly checkpoints: Checkpoints;
   /** The object store for checkpoints. Undefined if none is configured. */
   readonly agentStore: AgentStore | undefined;

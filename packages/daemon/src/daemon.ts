@@ -6,7 +6,7 @@
  * A tier's code calls `Daemon.start`, adds its own tables, routes and optional features, and then calls `serve`. Most
  * other methods only forward a call to one of the daemon's components.
  */
-import type { AgentPort, ExtraHandlers } from "@patina/api";
+import type { AgentPort, CatchingUp, ExtraHandlers } from "@patina/api";
 import type { Now, ReachSignals, ReplicaState, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import type { FindingName } from "@patina/health";
@@ -47,6 +47,7 @@ export class Daemon {
   /** The interface behind the HTTP API. It lets a tier read and write data with the same checks as the API. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
+  readonly catchingUp: CatchingUp;
   /** For features whose clients outlast this agent, or must be answered before it stops. */
   readonly frontend: Pick<Listeners, "keep" | "whileServing" | "onHold">;
   /** Members that were dead when this agent last ran. */
@@ -80,6 +81,7 @@ export class Daemon {
     const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
+    this.catchingUp = parts.catchingUp;
     this.frontend = parts.listeners;
     this.agent = createAgentPort(parts, {
       assertMayWrite: (write) => this.#assertMayWrite(write),

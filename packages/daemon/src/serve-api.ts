@@ -26,9 +26,8 @@ export async function serveApi(
   tierRoutes: Hono,
   handlers: ExtraHandlers | undefined,
 ): Promise<void> {
-  const { database, driver, access } = parts;
+  const { database, driver, access, catchingUp } = parts;
   const { guard } = access;
-  const hasCaughtUp = (): boolean => driver.replica.may("serve");
   const app = agentRoutes({
     agent,
     liveQueries: parts.liveQueries,
@@ -38,7 +37,7 @@ export async function serveApi(
     owners: ownersPort(database),
     rewrite: async (batch, asker) => rewriteAt(agent, driver.replica, batch, asker),
     salvage: watchSavedRows(parts),
-    hasCaughtUp,
+    catchingUp,
     monotonicMs: () => systemNow().monotonicMs,
     wallMs: () => systemNow().wallMs,
     onAnswered: parts.metrics.onAnswered,
@@ -50,7 +49,8 @@ export async function serveApi(
 
   // For speed, `handlers.direct` answers some requests before they reach Hono. Undefined leaves a request to Hono.
   // Until the agent has caught up with its peers, Hono gets every request, because only its routes can report that.
-  const direct: DirectRoute = (url, request) => (hasCaughtUp() ? handlers?.direct?.(url, request) : undefined);
+  const direct: DirectRoute = (url, request) =>
+    catchingUp.hasCaughtUp() ? handlers?.direct?.(url, request) : undefined;
   // `anonymous` is the permission that a listener gives to callers without a credential.
   const protocol: Listener["protocol"] = ({ anonymous }) =>
     httpProtocol(app, { ...handlers, direct, guard, anonymous, kindOf: (request) => kindOfRequest(app, request) });

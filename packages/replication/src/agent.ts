@@ -185,6 +185,11 @@ export class Agent {
     return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
   }
 
+  /** Whether a connected peer may have changes that this agent must fetch in order to catch up. */
+  get isAnyPeerAhead(): boolean {
+    return this.#replica.isAnyAhead(this.reachable());
+  }
+
   /** Whether this agent started with an empty database, and is still waiting to catch up with its cluster. */
   get isJoining(): boolean {
     return this.#joining.isWaiting;

@@ -18,6 +18,8 @@ export interface SnapshotData {
   readonly placement: Omit<Placement, "endpoints">;
   /** True while the agent is waiting for a region or a router (a global index server) to send the app's first state. */
   readonly isPending: boolean;
+  /** True while a worker that has just started is waiting for a peer's list, to replace that of its own replica. */
+  readonly isProvisional?: boolean;
   /** True if the result is unknown, but a region or a router that is switching to restored data is about to tell. */
   readonly isUnsettled?: boolean;
   /** True if the app may run in further regions that this agent does not know about. */
@@ -39,6 +41,9 @@ export class AppSnapshot implements SnapshotData {
   placement: SnapshotData["placement"];
   /** If this or `isUnsettled` is true, callers should wait for a complete snapshot with `View.whenLoaded`. */
   readonly isPending: boolean;
+  /** Pending for another reason than `isProvisional`, so that even a caller in a hurry has nothing to use. */
+  readonly lacksData: boolean;
+  readonly isProvisional: boolean;
   readonly isUnsettled: boolean;
   readonly hasPartialMap: boolean;
   readonly expectsNoOtherRegion: boolean | undefined;
@@ -56,7 +61,9 @@ export class AppSnapshot implements SnapshotData {
     this.#cacheEntry = owner;
     this.#rules = rules;
     this.placement = data.placement;
-    this.isPending = data.isPending;
+    this.lacksData = data.isPending;
+    this.isProvisional = data.isProvisional === true;
+    this.isPending = this.lacksData || this.isProvisional;
     this.isUnsettled = data.isUnsettled === true;
     this.hasPartialMap = data.hasPartialMap;
     this.expectsNoOtherRegion = data.expectsNoOtherRegion;
@@ -141,9 +148,10 @@ export class AppSnapshot implements SnapshotData {
 
 /** Encodes the status fields for comparison. The expiry becomes a string, because JSON cannot express Infinity. */
 function statusFingerprint(data: SnapshotData): string {
-  const { isPending, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = data;
+  const { isProvisional = false, hasPartialMap, expectsNoOtherRegion, names, expiresAtMs } = data;
+  const waits = [data.isPending || isProvisional, isProvisional, data.isUnsettled === true];
   const { complete, result } = data.placement;
-  const flags = [complete, isPending, data.isUnsettled === true, hasPartialMap, expectsNoOtherRegion];
+  const flags = [complete, waits, hasPartialMap, expectsNoOtherRegion];
   return JSON.stringify([result, flags, names, String(expiresAtMs)]);
 }
 

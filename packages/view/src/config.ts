@@ -125,6 +125,8 @@ export interface ViewConfig {
   readonly firstReplyMs: number;
   /** How long the first lookups of a worker that has missed a restore wait for a lender, before they use its replica. */
   readonly firstLenderMs: number;
+  /** The same for a worker that is catching up after its start. The wait ends sooner if no peer has caught up. */
+  readonly startLenderMs: number;
   /** For this long after an agent has begun a switch to restored data, lookups wait for apps that it leaves unknown. */
   readonly switchWaitMs: number;
   /** The most requests that may wait for a region at once. Further requests are rejected with `too-many`. */
@@ -151,6 +153,7 @@ export const defaultViewConfig: ViewConfig = {
   unknownIdleMs: 60_000,
   firstReplyMs: 1500,
   firstLenderMs: 3000,
+  startLenderMs: 2000,
   switchWaitMs: 4000,
   waitingMax: 4096,
   appMachinesMax: 10_000,

@@ -15,14 +15,14 @@ interface AppCache {
 export function resolveSpelling(cache: AppCache, name: string, need: DetailLevel): string | undefined {
   // To resolve `Web`, look up `web`. Its snapshot lists the apps with other spellings in `names.others`.
   const lower = name.toLowerCase();
-  const { placement, names, isPending } = cache.subscribeAndRead(lower, need);
+  const { placement, names, lacksData } = cache.subscribeAndRead(lower, need);
 
   // If that lookup is inconclusive, as when no router is reachable, `Web` itself may still be in the cache.
   const isInconclusive = placement.result === "unknown";
   if (isInconclusive && name !== lower && isCachedAndFound(cache, name, need)) return name;
 
   const hasLowerCaseApp = placement.regions.length > 0;
-  if (isPending) {
+  if (lacksData) {
     // A region that has yet to respond may have a better spelling, unless the exact one has already been found.
     const hasExactSpelling = (name === lower && hasLowerCaseApp) || names?.others?.includes(name) === true;
     if (!hasExactSpelling) return undefined;

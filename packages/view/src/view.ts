@@ -76,12 +76,11 @@ export class View {
   whenLoaded(app: string, done: (snapshot: AppSnapshot) => void, need: DetailLevel = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending && !first.isUnsettled) return done(first);
-    const watchedNeed = need === "own" ? "endpoints" : need; // `watch` always covers all regions.
     waitWhilePending(first, {
       clock: this.#options.clock,
       releaseSlot: this.acquireWaitingSlot(),
-      watchApp: (listener) => this.watch(app, listener, watchedNeed),
-      readApp: () => this.subscribeAndRead(app, watchedNeed),
+      watchApp: (listener) => this.watch(app, listener, need),
+      readApp: () => this.subscribeAndRead(app, need),
       isClosed: () => this.#isClosed,
       done,
     });
@@ -102,7 +101,7 @@ export class View {
    * Keeps the app subscribed until the returned function is called. The listener is called when the last snapshot
    * becomes outdated. It must not read the app synchronously, because the change may be only half applied.
    */
-  watch(app: string, listener: () => void, need: Exclude<DetailLevel, "own"> = "rows"): () => void {
+  watch(app: string, listener: () => void, need: DetailLevel = "rows"): () => void {
     return this.#entries.addListener(this.#entries.getOrAdd(app, need), listener);
   }
 

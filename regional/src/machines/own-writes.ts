@@ -32,9 +32,12 @@ export class OwnWrites {
   /** Whether this agent has written the machine since its replica became stale, and its own row takes precedence. */
   wasWrittenWhileStale(app: string, id: string): boolean {
     const { replica, database } = this.#daemon;
-    const { staleSinceMs } = replica;
-    if (staleSinceMs === undefined || !replica.may("prefer-own-writes")) return false;
+    if (!replica.may("prefer-own-writes")) return false;
     const atMs = this.#writtenMs.peek(keyOf(app, id));
+    // Until the agent has caught up, its peers may lack all that it has written since its start.
+    if (atMs !== undefined && replica.is("behind")) return true;
+    const { staleSinceMs } = replica;
+    if (staleSinceMs === undefined) return false;
     if (atMs !== undefined) return atMs >= staleSinceMs;
     // A restart during the partition has emptied `#writtenMs`. In that case, ask the database whether the row is newer
     // than every write from other agents, which means that it was written here during the partition.

@@ -44,7 +44,7 @@ interface PlacementFinderOptions {
   readonly view: View;
   readonly source: WorkerSource;
   readonly appStates: Pick<RegionAppStates, "replyOf" | "trackReplica">;
-  /** How long this agent's replica has been stale, or 0 if it is current. */
+  /** How long this agent's replica has been stale or behind, or 0 if it is current. */
   readonly staleMs: () => number;
   /** Whether this region is known to be the only one, in a fleet without routers. */
   readonly isWholeFleet: () => boolean;

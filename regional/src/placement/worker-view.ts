@@ -28,7 +28,7 @@ import { LateLeases, type LateState } from "../machines/late-leases.ts";
 import type { MachineAvailability } from "../machines/machine-availability.ts";
 import { OwnWrites } from "../machines/own-writes.ts";
 import { RegionAppStates } from "../machines/region-app-states.ts";
-import { staleMsOf } from "../machines/staleness.ts";
+import { catchUpLagMs, staleMsOf } from "../machines/staleness.ts";
 import type { WorkerLiveness } from "../machines/worker-liveness.ts";
 import type { Routers } from "../routers/routers.ts";
 import { FollowedFile } from "./followed-file.ts";
@@ -186,6 +186,7 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
     isCurrent: () => daemon.replica.may("count-as-current"),
     localApps: () => daemon.database.orders.localApps,
     staleMs: () => staleMsOf(daemon),
+    catchUpMs: () => catchUpLagMs(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
     hasRollCall: () => liveness.hasRollCall,
     reachesNoPeer: () => liveness.reachesNoPeer,

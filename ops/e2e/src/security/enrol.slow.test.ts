@@ -59,7 +59,14 @@ function nodeOf(host: Host): string {
 
 async function call(path: string, more: { identity?: KeyPair; body?: () => Promise<string> }): Promise<unknown> {
   const { authorityKey } = await readJoinToken(token);
-  return callSigner({ url: signer.api, path, region: "iad", authorityKeys: [authorityKey], ...more });
+  return callSigner({
+    url: signer.api,
+    path,
+    region: "iad",
+    authorityKeys: [authorityKey],
+    isRevoked: () => false,
+    ...more,
+  });
 }
 
 /** Applies from this process, whose address is 127.0.0.1. */

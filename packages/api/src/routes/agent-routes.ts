@@ -16,7 +16,7 @@ import { endBodyOfHead } from "../server/head-body.ts";
 import { type OnAnswered, timeRoutes } from "../server/timing.ts";
 import type { AccessPort } from "./access-ports.ts";
 import { addAccessRoutes } from "./access-routes.ts";
-import { tellIfBehind } from "./caught-up.ts";
+import { type CatchingUp, tellIfBehind } from "./caught-up.ts";
 import { addEventRoutes } from "./event-routes.ts";
 import { addHandoffRoutes } from "./handoff-routes.ts";
 import { addIntegrityRoutes } from "./integrity-routes.ts";
@@ -57,8 +57,7 @@ export interface AgentRoutes extends TierAccess {
   readonly rewrite: RewritePort;
   readonly salvage: SalvagePort;
   readonly access: AccessPort;
-  /** Returns false while this agent's replica may lack rows that its cluster has. */
-  readonly hasCaughtUp: () => boolean;
+  readonly catchingUp: CatchingUp;
   /** Checks the callers. Without it, everybody may make every request. */
   readonly guard?: Guard;
   /** A monotonic clock. */
@@ -86,7 +85,7 @@ export function agentRoutes(options: AgentRoutes): Hono {
   app.use(endBodyOfHead);
   // Tell clients if this agent is still catching up, so that they can use another one. This comes before the guard,
   // which would reject a valid token that has not been replicated here yet.
-  app.use(tellIfBehind(options.hasCaughtUp));
+  app.use(tellIfBehind(options.catchingUp));
   if (options.guard !== undefined) app.use(guardRoutes(options.guard, tier, options));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (options.tierRoutes !== undefined) app.route("/", options.tierRoutes);

@@ -8,7 +8,7 @@
  */
 import { LOCAL_PATTERN, LOCAL_PATTERNS_MAX } from "@patina/endpoints";
 import { z } from "zod";
-import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.ts";
+import { AFTER, amount, CAUGHT_UP, flag, oneOf, text, texts, whole } from "../parameters.ts";
 import { declare } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { localApps, machineDescription } from "../shapes/health.ts";
@@ -169,6 +169,7 @@ export const appRoutes = declare({
     right: "discover",
     guestsAt: "regional",
     query: { limit: MACHINES, after: AFTER, wait: WAIT, wait_ms: WAIT_MS },
+    headers: CAUGHT_UP,
     answer: named("Instances", () =>
       z.object({
         app: z.string(),

@@ -4,7 +4,7 @@
  * _handoff_) and the cluster's schema. Comments explain the fields of a declaration where they first appear.
  */
 import { z } from "zod";
-import { flag, oneOf, text, whole } from "../parameters.ts";
+import { CAUGHT_UP, flag, oneOf, text, whole } from "../parameters.ts";
 import { declare, NDJSON } from "../route.ts";
 import { lazy, named } from "../schema.ts";
 import { liveLine, queryLine, statement, transaction } from "../shapes/statements.ts";
@@ -12,14 +12,6 @@ import { row, strings, written } from "../shapes/values.ts";
 
 const STATEMENT_HINT =
   'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.';
-
-/** The request header with which a client refuses data from an agent that is behind its peers. */
-const CAUGHT_UP = {
-  "patina-caught-up": oneOf(
-    "Makes an agent that has not caught up reject the request. By default it responds, and sets this header to `false`.",
-    "required",
-  ),
-};
 
 /** The query parameters that `subscribe` and `resumeSubscription` share. */
 const RESUMING = {

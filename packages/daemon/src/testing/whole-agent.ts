@@ -78,9 +78,9 @@ export class WholeAgent {
     if (!outcome.ok) throw outcome.error;
   }
 
-  async restart(frontend?: Frontend): Promise<void> {
+  async restart(frontend?: Frontend, isBehind = false): Promise<void> {
     await this.daemon.stop();
-    this.daemon = await run(this.daemon.config, this.#feature, false, frontend);
+    this.daemon = await run(this.daemon.config, this.#feature, isBehind, frontend);
   }
 
   async stop(): Promise<void> {

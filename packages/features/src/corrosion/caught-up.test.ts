@@ -43,3 +43,15 @@ test("an agent that has not caught up says so, and refuses only on request", asy
   await eventually(() => expect(agent.daemon.replica.may("serve")).toBe(true));
   expect(await post(queries, REQUIRED)).toEqual([200, null, expect.stringContaining('{"row":[1,[1]]}')]);
 });
+
+test("a query waits while the agent is fetching what it has missed", async () => {
+  const seed = await startAgent(SCHEMA);
+  onTestFinished(async () => seed.stop());
+  const agent = await startAgent(SCHEMA, { seed });
+  onTestFinished(async () => agent.stop());
+  await agent.daemon.stop();
+  await seed.write("WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 5000) INSERT INTO jobs SELECT i FROM n");
+  await agent.restart(undefined, true);
+  const answers = await Promise.all([urlOf(agent), agent.daemon.apiUrl].map(async (url) => post(`${url}/v1/queries`)));
+  expect(answers).toEqual(Array(2).fill([200, null, expect.stringContaining('{"row":[1,[5000]]}')]));
+});

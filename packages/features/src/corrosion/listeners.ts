@@ -76,7 +76,7 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     limits,
     now: systemNow,
     origin: () => database.origin,
-    hasCaughtUp: () => daemon.replica.may("serve"),
+    catchingUp: daemon.catchingUp,
     admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, { right, route }),
     write: async (statements, asker) => agent.write({ kind: "statements", statements }, asker),
     query: async ({ sql, params }, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),

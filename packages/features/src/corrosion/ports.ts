@@ -3,7 +3,7 @@
  * agent. `listeners.ts` implements it. This file also defines the listeners' resource limits and their defaults.
  * Corrosion is Fly.io's replicated SQLite service. Patina imitates its API so that its clients keep working.
  */
-import type { ApiRequest, Requester, AdmittedRequest } from "@patina/api";
+import type { ApiRequest, CatchingUp, Requester, AdmittedRequest } from "@patina/api";
 import {
   type Holdings,
   type MemberState,
@@ -80,8 +80,7 @@ export interface CorrosionAgent {
   now(): { readonly wallMs: number; readonly monotonicMs: number };
   /** The id under which this agent's own writes are replicated. */
   origin(): OriginId;
-  /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
-  hasCaughtUp(): boolean;
+  readonly catchingUp: CatchingUp;
   /** Authenticates a request, and throws if the caller lacks the permission. */
   admit(caller: Caller, right: "read" | "write", route: string): Promise<AdmittedRequest>;
   write(statements: readonly Statement[], asker: Requester): Promise<WriteOutcome>;

@@ -58,6 +58,8 @@ interface PendingQuery {
   readonly caller: Caller;
   /** How often the query has already waited for data. */
   readonly waits: number;
+  /** When it was first held. */
+  readonly heldMs?: number;
 }
 
 export class DnsServer {
@@ -129,7 +131,7 @@ export class DnsServer {
    * thread's result, or `WAIT_FAILED` to give up with SERVFAIL.
    */
   #replyOrHold(pending: PendingQuery, awaited?: NameAnswer): void {
-    const { query, caller, waits } = pending;
+    const { query, caller, waits, heldMs } = pending;
     // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
     if (this.#responder.names.isMainThreadStalled()) {
       // Hold the query until the stall ends, but drop a failed query. `#hold` fails the oldest query to make room. If
@@ -139,15 +141,16 @@ export class DnsServer {
     }
     const hasWaitedTooOften = waits > WAITS_MAX;
     const outcome = this.#responder.respond(query, caller, hasWaitedTooOften ? WAIT_FAILED : awaited);
-    if (typeof outcome !== "function") return this.#send(caller, encodeReply(query, outcome));
+    if (typeof outcome !== "function") return this.#send(caller, encodeReply(query, outcome), heldMs);
     // Data is missing, so the responder has returned a function that registers a callback.
     const whenDataArrives = outcome;
-    const ticket = this.#hold({ query, caller, waits: waits + 1 });
+    const ticket = this.#hold({ query, caller, waits: waits + 1, heldMs: heldMs ?? this.#options.nowMs() });
     whenDataArrives(this.#retry.bind(this, ticket));
   }
 
-  #send(caller: Caller, reply: Buffer): void {
-    if (this.#responder.names.isOutdated) this.#delayed.send(caller, reply);
+  #send(caller: Caller, reply: Buffer, heldMs: number | undefined): void {
+    const waitedMs = heldMs === undefined ? 0 : this.#options.nowMs() - heldMs;
+    if (this.#responder.names.isOutdated && waitedMs < DELAY_MS) this.#delayed.send(caller, reply, DELAY_MS - waitedMs);
     else caller.send(reply);
   }
 
@@ -193,7 +196,7 @@ export class DelayedReplies {
     this.#onFault = onFault;
   }
 
-  send(caller: Pick<Caller, "send" | "countWaiting">, reply: Buffer): void {
+  send(caller: Pick<Caller, "send" | "countWaiting">, reply: Buffer, delayMs = DELAY_MS): void {
     if (this.#timers.size >= DELAYED_MAX || this.#bytes + reply.length > DELAYED_BYTES_MAX) return caller.send(reply);
     this.#bytes += reply.length;
     caller.countWaiting?.(1);
@@ -206,7 +209,7 @@ export class DelayedReplies {
         this.#onFault(thrown);
       }
       caller.countWaiting?.(-1);
-    }, DELAY_MS);
+    }, delayMs);
     this.#timers.add(timer);
   }
 

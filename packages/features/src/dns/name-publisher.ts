@@ -43,9 +43,18 @@ const INHERITED_MS_MAX = 15_000;
 /** Even an agent that is not settling needs a moment to load its index, or to reach the routers again. */
 const RECONNECT_MS = 2000;
 const UNSETTLED_RETRY_MS = 50;
+/** How long a question to a starting agent waits for a peer's list. It leaves a busy main thread time to reply within 200 ms. */
+const LENDER_WAIT_MS = 150;
+const LENDER_RETRY_MS = 5;
 
-/** Names the app whose data has to arrive before a name can be resolved, unless a switch leaves it `unsettled`. */
-type Pending = Extract<Meaning, { kind: "pending" }> | { readonly kind: "unsettled" };
+/**
+ * Names the app whose data has to arrive before a name can be resolved. Otherwise, a switch leaves the name `unsettled`,
+ * or a starting agent has only a `provisional` list.
+ */
+type Pending =
+  | Extract<Meaning, { kind: "pending" }>
+  | { readonly kind: "unsettled" }
+  | { readonly kind: "provisional" };
 
 export class NamePublisher {
   readonly #options: PublisherOptions;
@@ -87,14 +96,16 @@ export class NamePublisher {
   }
 
   /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
-  answer(question: NameQuestion, waits = 0): void {
+  answer(question: NameQuestion, waits = 0, askedMs = this.#options.nowMs()): void {
     if (this.#isClosed) return;
     const mayWait = (): boolean => waits < WAITS_MAX && this.#waitingQuestions < WAITING_MAX;
     let resolved: PublishedName | undefined; // If this stays undefined, the client gets SERVFAIL.
     try {
-      const found = this.#getCachedOrResolve(question);
+      const found = this.#getCachedOrResolve(question, this.#options.nowMs() - askedMs >= LENDER_WAIT_MS);
       if (!isPending(found)) resolved = found;
       // The DNS thread limits the number of open questions.
+      else if (found.kind === "provisional")
+        return void setTimeout(() => this.answer(question, waits, askedMs), LENDER_RETRY_MS);
       else if (found.kind === "unsettled" || (!mayWait() && this.#isUnsettled()))
         return void setTimeout(() => this.answer(question, waits), UNSETTLED_RETRY_MS);
       else if (mayWait()) return this.#waitForApp(found, question, waits);
@@ -151,14 +162,14 @@ export class NamePublisher {
   }
 
   /** Returns the cached name if its apps and the regions are unchanged, and otherwise resolves it again. */
-  #getCachedOrResolve(question: NameQuestion): PublishedName | Pending {
+  #getCachedOrResolve(question: NameQuestion, isOverdue: boolean): PublishedName | Pending {
     const nowMs = this.#options.nowMs();
     const cached = this.#names.get(question.lowerName) ?? this.#names.get(caseSensitiveKey(question.name));
     const isUnchanged =
       cached?.regions === this.#options.view.regions &&
       !cached.isInherited &&
-      cached.dependencies.every((snapshot) => snapshot.touchAndCheckServable(nowMs));
-    if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs);
+      cached.dependencies.every((snapshot) => !snapshot.isProvisional && snapshot.touchAndCheckServable(nowMs));
+    if (!isUnchanged) return this.#resolveAndSend(question, cached, nowMs, isOverdue);
     cached.askedMs = nowMs;
     this.#markCurrentIfLatest(cached);
     return cached;
@@ -174,8 +185,14 @@ export class NamePublisher {
   }
 
   /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
-  #resolveAndSend(question: NameQuestion, before: PublishedName | undefined, askedMs: number): PublishedName | Pending {
+  #resolveAndSend(
+    question: NameQuestion,
+    before: PublishedName | undefined,
+    askedMs: number,
+    isOverdue = false,
+  ): PublishedName | Pending {
     const { meaning, dependencies, dependsOnCase } = resolveName(question.labels, this.#options);
+    if (!isOverdue && dependencies.some((it) => it.isProvisional)) return { kind: "provisional" };
     if (meaning.kind === "pending") return meaning;
     const isUnknown = meaning.kind === "unknown" && meaning.reason === undefined;
     const mayKeep = before?.isInherited === true && this.#options.nowMs() - this.#switchedMs < INHERITED_MS_MAX;
@@ -229,7 +246,7 @@ export class NamePublisher {
       const isUnaffected =
         !name.isInherited &&
         name.regions === view.regions &&
-        name.dependencies.every((snapshot) => snapshot.renewAndCheckLatest(nowMs()));
+        name.dependencies.every((snapshot) => !snapshot.isProvisional && snapshot.renewAndCheckLatest(nowMs()));
       if (isUnaffected) return this.#markCurrentIfLatest(name);
       const found = view.inBackground(() => this.#resolveAndSend(name.question, name, name.askedMs));
       if (isPending(found) && this.#names.includes(name)) {
@@ -259,8 +276,9 @@ export class NamePublisher {
   #markCurrentIfLatest(name: PublishedName): void {
     const nowMs = this.#options.nowMs();
     // For a moment after a very large app changes, the view still returns the previous snapshot. That is good enough
-    // for the queries that are waiting now, but must not be served from the cache afterwards.
-    if (!name.dependencies.every((snapshot) => snapshot.isLatest(nowMs))) return this.#invalidate(name);
+    // for the queries that are waiting now, but must not be served from the cache afterwards. Nor must a provisional list.
+    if (!name.dependencies.every((snapshot) => !snapshot.isProvisional && snapshot.isLatest(nowMs)))
+      return this.#invalidate(name);
     this.#refreshes.delete(name);
     const keptUntilMs = name.isInherited ? this.#switchedMs + INHERITED_MS_MAX : Infinity;
     this.#expireAt(name, Math.min(keptUntilMs, ...name.dependencies.map(({ expiresAtMs }) => expiresAtMs)));

@@ -218,7 +218,7 @@ class AppResolver {
     // The app is identified, but other regions' machines may still be on their way.
     // A local app's tag cannot move to another region.
     const movableTags = endpointList.local === true ? [] : tags;
-    if (snapshot.isPending && !this.#canAnswerLocally(places, scope, movableTags))
+    if (snapshot.lacksData && !this.#canAnswerLocally(places, scope, movableTags))
       return { kind: "pending", app, need };
     return places.length > 0 ? { kind: "exists", places } : explainEmptyList(endpointList, lowerCaseSnapshot);
   }

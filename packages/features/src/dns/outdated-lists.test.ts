@@ -38,6 +38,21 @@ test("an agent that cannot catch up answers three seconds after its stall", asyn
   expect(await answer).toBe("10.0.0.1");
 });
 
+test("a starting worker holds each reply briefly for its peer's list, and uses its replica until that has arrived", async () => {
+  const tiers = new Tiers().run("web", "iad", ["10.0.0.1"]);
+  tiers.peerState = { generation: 1, class: "serving", machines: [{ address: "10.0.0.2" }] };
+  const worker = await tiers.atWorker({ startLenderMs: 600_000 });
+  for (const name of ["web", "web", "web.iad"]) {
+    const beganMs = monotonicMs();
+    expect(await worker.find(name)).toBe("10.0.0.1");
+    expect(monotonicMs() - beganMs).toBeGreaterThan(100);
+  }
+  tiers.lend();
+  await expect
+    .poll(async () => [await worker.find("web"), await worker.find("web.iad")])
+    .toEqual(["10.0.0.2", "10.0.0.2"]);
+});
+
 test("an outdated worker answers late, over UDP and TCP, until it has caught up", async () => {
   let isOutdated = true;
   const ownLists = { areOutdated: () => isOutdated, onChanged: () => undefined };

@@ -21,7 +21,7 @@ export async function startListener(daemon: Daemon, settings: ListenerSettings):
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
     needsPassword: auth.needsCredential,
-    hasCaughtUp: () => daemon.replica.may("serve"),
+    catchingUp: daemon.catchingUp,
     // `held` is a handle with which the agent closes the connection if the token later expires or is revoked.
     admit: async ({ password, socket, held }) => {
       const authorization = password === undefined ? undefined : `Bearer ${password}`;

@@ -4,7 +4,7 @@
  * defaults.
  */
 import type { Socket } from "node:net";
-import type { Requester, RequestHandle, AdmittedRequest } from "@patina/api";
+import type { CatchingUp, Requester, RequestHandle, AdmittedRequest } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
@@ -55,8 +55,7 @@ export interface Rows {
 export interface PostgresAgent {
   readonly limits: PostgresLimits;
   readonly needsPassword: boolean;
-  /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
-  hasCaughtUp(): boolean;
+  readonly catchingUp: CatchingUp;
   /** Authenticates a client, and throws if it may not read. */
   admit(caller: Caller): Promise<AdmittedRequest>;
   /** Compiles a query into SQLite's SQL and runs it, both in a child process. */

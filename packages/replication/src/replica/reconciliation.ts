@@ -349,12 +349,14 @@ export class Reconciliation {
     return [event({ kind: "synced", peer })];
   }
 
+  isAnyAhead(peers: readonly NodeId[]): boolean {
+    return peers.length > 0 && !(this.#database.isComplete && this.#catchUp.isNoneAhead(peers));
+  }
+
   /** Ends a wait for peers that may never catch up with this member, for example because their disks are full. */
   announceIfNoneAhead(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     const [peer] = peers;
-    return peer !== undefined && this.#database.isComplete && this.#catchUp.isNoneAhead(peers)
-      ? this.#announceSynced(peer, now)
-      : [];
+    return peer !== undefined && !this.isAnyAhead(peers) ? this.#announceSynced(peer, now) : [];
   }
 
   /** Under constant writes, two members are never equal. It is then enough to have what the peers first reported. */

@@ -212,6 +212,11 @@ export class Replica {
     return this.#reconciliation.compareWith(peer, now);
   }
 
+  /** Whether any of these peers may have versions that this member has yet to catch up with. */
+  isAnyAhead(peers: readonly NodeId[]): boolean {
+    return this.#reconciliation.isAnyAhead(peers);
+  }
+
   /** Emits `synced` if this member has everything that these peers have reported. */
   catchUpIfNoneAhead(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
     return this.#reconciliation.announceIfNoneAhead(peers, now);

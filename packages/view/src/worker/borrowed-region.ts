@@ -1,7 +1,7 @@
 /**
  * A worker normally reads its own region's apps from its replica. With a full disk or blocked gossip, that replica
- * becomes stale, and the worker would keep serving deleted machines. Until it has caught up, this class therefore
- * fetches ("borrows") the apps that clients request from a healthy agent of the same region:
+ * becomes stale, and the worker would keep serving deleted machines, as it would just after a restart. Until it has caught
+ * up, this class therefore fetches ("borrows") the apps that clients request from a healthy agent of the same region:
  *
  *   healthy agent ──► router ──link──► this worker
  *   healthy agent ─────────────link──► this worker, if no router can relay the region
@@ -79,6 +79,8 @@ export class BorrowedRegion {
   #isLenderWholeFleet = false;
   #isClosed = false;
   #openedMs = -Infinity;
+  /** Whether the link has reached a peer that has caught up. Such a peer may be stale only until it hears of this worker. */
+  #hasMetCaughtUpPeer = false;
   /** Like the link, these start afresh whenever the replica has caught up. */
   #mark = new HighWaterMark();
   #inherited: Handover["copies"] = new Map();
@@ -91,6 +93,13 @@ export class BorrowedRegion {
       const concernsWholeReplica = app === undefined;
       if (concernsWholeReplica) this.#checkReplica();
     });
+    if (this.isCatchingUp) this.#checkReplica(); // The first lookups then need not wait for a connection.
+  }
+
+  /** Whether apps are borrowed only because the agent has just started. Its replica may well be right. */
+  get isCatchingUp(): boolean {
+    const { own, viewConfig } = this.#options;
+    return (own.catchUpMs?.() ?? 0) > 0 && !this.#isLeftBehind && (own.staleMs?.() ?? 0) < viewConfig.borrowAfterMs;
   }
 
   /** The number of machines in the borrowed copies. */
@@ -218,14 +227,18 @@ export class BorrowedRegion {
     return this.#options.peers?.isLeftBehind?.() === true;
   }
 
-  /** An agent can be left behind from its start, so its first lookups wait for the link to find a lender. */
+  /** An agent can be behind from its start, so its first lookups wait for the link to find a lender. */
   get #isConnecting(): boolean {
     const { clock, viewConfig } = this.#options;
-    return this.#isLeftBehind && clock.monotonicMs() < this.#openedMs + viewConfig.firstLenderMs;
+    const openForMs = clock.monotonicMs() - this.#openedMs;
+    if (this.#isLeftBehind) return openForMs < viewConfig.firstLenderMs;
+    const mayFindLender = this.#link?.failure === undefined || this.#hasMetCaughtUpPeer;
+    return this.isCatchingUp && mayFindLender && openForMs < viewConfig.startLenderMs;
   }
 
   get #replicaStaleMs(): number {
-    return this.#options.own.staleMs?.() ?? 0;
+    const { own } = this.#options;
+    return Math.max(own.staleMs?.() ?? 0, own.catchUpMs?.() ?? 0);
   }
 
   /** Opens or closes the link, and updates each app's status. The check repeats while the replica is stale. */
@@ -246,7 +259,7 @@ export class BorrowedRegion {
       [this.#mark, this.#inherited] = [new HighWaterMark(), new Map()];
     } else {
       this.#cancelCheck = clock.after(CHECK_EVERY_MS, () => this.#checkReplica());
-      const isDue = this.#isLeftBehind || staleMs >= viewConfig.borrowAfterMs;
+      const isDue = this.#isLeftBehind || this.isCatchingUp || staleMs >= viewConfig.borrowAfterMs;
       if (this.#link === undefined && isDue) this.#link = this.#openLink();
     }
   }
@@ -287,7 +300,14 @@ export class BorrowedRegion {
 
   /** Opens a link just for borrowing, so that starting and stopping does not disturb the other regions' data. */
   #openLink(): RegionLink {
-    const link = createBorrowingLink(this.#options.own.name, this.#options, this.#dials, this.#mark);
+    // A peer is nearer than a router, and a starting agent cannot wait for unreachable routers to time out.
+    const options = { ...this.#options, routers: () => (this.isCatchingUp ? [] : this.#options.routers()) };
+    const link = createBorrowingLink(options.own.name, options, this.#dials, this.#mark, ({ behind }) => {
+      this.#hasMetCaughtUpPeer ||= behind !== true;
+    });
+    link.onStatusChange(() => {
+      if (this.isCatchingUp) this.#updateAllApps();
+    });
     link.mirror.onChanged((app) => {
       this.#updateStatus(app);
       this.#notify(app);
@@ -338,6 +358,7 @@ export class BorrowedRegion {
   #mayStillArrive(link: RegionLink, entry: Readonly<MirrorEntry<RegionPart>>, nowMs: number): boolean {
     // The first agents that the link tries may fail or refuse to lend, which says nothing about the next one.
     if (this.#isConnecting) return true;
+    if (this.isCatchingUp && !this.#hasLender) return false;
     return link.isAwaited(entry) && nowMs < entry.atMs + this.#options.viewConfig.firstReplyMs;
   }
 

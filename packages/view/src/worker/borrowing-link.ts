@@ -39,6 +39,7 @@ export function createBorrowingLink(
   options: BorrowingLinkOptions,
   dials: DialBudget,
   mark: HighWaterMark,
+  onPeerStatus: (status: AgentStatus) => void,
 ): RegionLink {
   const { peers } = options;
   // The link reads the lists before each attempt. The attempt then asks about many agents, and reuses the lists.
@@ -70,6 +71,7 @@ export function createBorrowingLink(
         const whyRefuse = (status: AgentStatus): string | undefined => {
           const nowMs = options.clock.monotonicMs();
           mark.noteResponse(status.generation);
+          onPeerStatus(status);
           const refusal = whyCannotLend(status, peers, () => restored.admit(api, status, nowMs));
           // An agent that has yet to notice a restore considers itself current, so the link would prefer it to a stale
           // peer that has the restored data.

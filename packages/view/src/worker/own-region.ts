@@ -26,7 +26,9 @@ export interface OwnRegion {
   isCurrent?(): boolean;
   /** 0 while the replica is current. 5000 means that it may lack the changes of the last five seconds. */
   staleMs?(): number;
-  /** Whether this agent wrote the machine while its replica was stale, so that the other agents may lack the write. */
+  /** The same for a replica that has yet to catch up after the agent's start. */
+  catchUpMs?(): number;
+  /** Whether this agent wrote the machine while its replica was not current, so that the other agents may lack the write. */
   hasWritten?(app: string, id: string): boolean;
   /** True while the replica cannot store any changes, as on a full disk. */
   isFrozen?(): boolean;

@@ -17,6 +17,8 @@ export interface OwnRegionState {
   readonly failure?: string;
   /** The app has just been requested from a lender, and callers should wait for it. */
   readonly isPending?: boolean;
+  /** The same, but `here` has the replica's state for a caller that cannot wait. */
+  readonly isProvisional?: boolean;
   /** Computes the delay of the connection to the lender. Set only if the state is borrowed. */
   readonly liveAge?: SnapshotData["ageMs"] | undefined;
 }
@@ -32,8 +34,12 @@ export function ownRegionState(
   app: string,
   need: DetailLevel,
 ): OwnRegionState {
-  if (borrowed.isAwaited(app)) return { failure: STALE_REPLICA_NOTE, isPending: true };
+  if (!borrowed.isAwaited(app)) return readState(replica, borrowed, app, need);
+  if (!borrowed.isCatchingUp) return { failure: STALE_REPLICA_NOTE, isPending: true };
+  return { ...readState(replica, borrowed, app, need), isProvisional: true };
+}
 
+function readState(replica: OwnRegion, borrowed: BorrowedRegion, app: string, need: DetailLevel): OwnRegionState {
   // Choose the source: the borrowed copy if there is one, and otherwise the replica. `staleMs` is how long the chosen
   // source may have been missing changes, and is 0 if it is current.
   const { part: stateInReplica, failure: readFailure } = replica.replyOf(app);

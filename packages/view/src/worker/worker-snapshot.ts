@@ -53,6 +53,7 @@ export function workerSnapshot(found: FoundApp, worker: ThisWorker, nowMs: numbe
   return {
     placement: asLocalIf(found.isLocal, placement),
     isPending: local.isPending === true || others.isPending === true, // A router's response is still on its way.
+    isProvisional: local.isProvisional === true,
     // True if the app may run in further regions. Only a connected router can rule that out (`isWhole`).
     hasPartialMap: others.isWhole !== true,
     // True if lookups need not wait for further regions: a router ruled them out earlier, or there are no routers.
@@ -82,7 +83,7 @@ function listRegions(
 
 /** When the snapshot must be built again, even if no change is reported. */
 function snapshotExpiryMs(local: OwnRegionState, others: OtherRegions, lostAtMs: number, nowMs: number): number {
-  const nextCheckMs = local.isPending === true ? nowMs + CHECK_EVERY_MS : Infinity;
+  const nextCheckMs = local.isPending === true || local.isProvisional === true ? nowMs + CHECK_EVERY_MS : Infinity;
   // If the worker's region is about to count as lost, rebuild the snapshot at that time to add the label `lost`.
   const ownRegionLossMs = nowMs < lostAtMs ? lostAtMs : Infinity;
   return Math.min(others.expiresAtMs, nextCheckMs, ownRegionLossMs);

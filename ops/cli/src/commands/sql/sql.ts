@@ -121,7 +121,7 @@ async function query(given: string | undefined, options: QueryFlags): Promise<vo
     // `parameters` fetches the region's schema to decide whether a value such as `1.10` is a number or text. A router
     // does not have that schema, so no client is passed, and such a value is rejected.
     if (isForwarded === true) return throughRouter(client, name, [sql, await parameters(undefined)]);
-    return client.query([sql, await parameters(client)]);
+    return client.query([sql, await parameters(client)], { waitsForPeers: true });
   };
   const answered: RegionRows[] = [];
   const missing: { region: string; reason: string }[] = [];

@@ -77,6 +77,10 @@ export class Tiers {
   isRouterFrozen = false;
   /** While false, the router calls the apps that it lacks unknown. */
   isIndexComplete = true;
+  /** If set, the worker is catching up, and its only peer sends this state of every app once `lend` is called. */
+  peerState: RegionPart | undefined;
+  readonly #lending = Promise.withResolvers<void>();
+  readonly lend = this.#lending.resolve;
 
   constructor() {
     this.#router = startRouter({
@@ -132,10 +136,16 @@ export class Tiers {
       linkConfig: routerLinkConfig,
       connect: this.#connectToRouter,
       routers: () => ["router"],
+      peers: {
+        apis: () => (this.peerState === undefined ? [] : ["peer"]),
+        connect: this.#connectToPeer,
+        generation: 1,
+      },
       own: {
         name,
         replyOf: (app) => rows.replyOf(app),
         staleMs: () => rows.staleMs,
+        catchUpMs: () => (this.peerState === undefined ? 0 : HOUR_MS),
         spellingsOf: (lower) => rows.fib.names.spellingsOf(lower),
         onChanged: (listener) => (rows.onChanged = listener),
       },
@@ -145,7 +155,7 @@ export class Tiers {
     const view = new View({ clock, config: viewConfig, source });
     onTestFinished(() => {
       view.close();
-      source.link.close();
+      source.close();
     });
     return serve({ view, ownRegion: name, ...options });
   }
@@ -154,6 +164,16 @@ export class Tiers {
     const channel = connectLocally<FleetPart>(this.#router.feed, clock)(api, events);
     return {
       send: (request) => (this.isRouterFrozen ? undefined : channel.send(request)),
+      close: () => channel.close(),
+    };
+  };
+
+  readonly #connectToPeer: Connect<RegionPart> = (api, events) => {
+    const replyOf = (app: string): AppReply<RegionPart> => ({ app, part: must(this.peerState, "the peer's state") });
+    const feed = new Feed({ clock, appsMax: 10, source: { replyOf, status: () => ({ generation: 1, lag_ms: 0 }) } });
+    const channel = connectLocally<RegionPart>(feed, clock)(api, events);
+    return {
+      send: (request) => void this.#lending.promise.then(() => channel.send(request)),
       close: () => channel.close(),
     };
   };

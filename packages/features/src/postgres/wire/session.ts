@@ -230,10 +230,12 @@ export class Session {
   async #query(sql: string, request: Request): Promise<Rows> {
     this.#transaction.assertNotFailed();
     const { signal } = this.#cancellation; // Take it first, because a cancel may arrive during authentication.
+    const { catchingUp } = this.#agent;
+    if (request.values !== undefined) await catchingUp.waitForPeers();
     const { caller, share, mayReadSecrets } = await this.#agent.admit(this.#caller);
     // Check before running the query, because the agent may catch up just after it has read incomplete rows. A request
     // without values only describes the statement, so it needs no warning.
-    if (request.values !== undefined && !this.#agent.hasCaughtUp())
+    if (request.values !== undefined && !catchingUp.hasCaughtUp())
       await this.#wire.send(errorMessage(NOT_CAUGHT_UP_WARNING, "WARNING"));
     return this.#agent.query({ sql, params: packed(request) }, { caller, share, mayReadSecrets, signal });
   }

@@ -45,7 +45,7 @@ const SOURCES: readonly Source[] = [
     table: ORDERS.table,
     key: ["worker", "kind"],
     columns: ["active", "detail", "at"],
-    where: `NOT (${ORDER_RECORDS.drop.key.sql})`,
+    where: `NOT (${ORDER_RECORDS.drop.key.sql} OR ${ORDER_RECORDS.lateDeletion.key.sql})`,
   },
   {
     table: MEMBERS_TABLE_NAME,

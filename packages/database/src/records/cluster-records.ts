@@ -19,6 +19,7 @@ import {
   dropCodec,
   emptyCodec,
   eventCodec,
+  lateDeletionCodec,
   nodesCodec,
   outageCodec,
   secondsCodec,
@@ -136,6 +137,13 @@ export const ORDER_RECORDS = {
   drop: {
     ...inOrdersTable("dropped/<write...>"),
     details: dropCodec,
+    lifetime: "for ever",
+    restore: "as-checkpointed",
+  },
+  /** Lists the rows of a `drop` that a client has deleted since. It is inactive too. */
+  lateDeletion: {
+    ...inOrdersTable("deleted/<write...>"),
+    details: lateDeletionCodec,
     lifetime: "for ever",
     restore: "as-checkpointed",
   },

@@ -30,6 +30,13 @@ export interface Drop {
   readonly hashes: readonly string[];
 }
 
+/** Records that a client has deleted rows which a `Drop` lists, so that their host does not rewrite them. */
+export interface LateDeletion {
+  readonly hashes: readonly string[];
+  /** The patterns of the apps that the client may write, if its token is restricted. */
+  readonly apps?: readonly string[] | undefined;
+}
+
 export const emptyCodec: DetailsCodec<undefined> = { encode: () => "", decode: () => undefined };
 export const textCodec: DetailsCodec<string> = { encode: (it) => it, decode: (it) => it };
 export const nodesCodec: DetailsCodec<readonly string[]> = {
@@ -67,6 +74,15 @@ export const dropCodec: DetailsCodec<Drop> = {
   decode: (it) => {
     const [owners = "", hashes = ""] = it.split(" ");
     return { nodes: owners.split(","), hashes: hashes.match(new RegExp(`.{${DROP_HASH_CHARS}}`, "g")) ?? [] };
+  },
+};
+
+export const lateDeletionCodec: DetailsCodec<LateDeletion> = {
+  encode: (it) => JSON.stringify(it),
+  decode: (it) => {
+    const { hashes, apps } = (parsedJson(it) ?? {}) as Partial<Record<keyof LateDeletion, unknown>>;
+    if (!Array.isArray(hashes)) return undefined;
+    return { hashes: hashes.map(String), ...(Array.isArray(apps) && { apps: apps.map(String) }) };
   },
 };
 

@@ -29,6 +29,7 @@ const RELEASED: readonly (readonly [kind: string, key: string, details?: string]
   ["clearing", "clearing/0a1b", ""],
   ["adoption", "adoption/0a1b", ""],
   ["drop", "dropped/0a1b:4", "0a1b AAAAAABB/+BB"],
+  ["lateDeletion", "deleted/0a1b:5", '{"hashes":["BB/+BB"],"apps":["shop-*"]}'],
   ["schema", "3"],
   ["checkpoint", "verified"],
   ["move", "iad-1/file/a"],

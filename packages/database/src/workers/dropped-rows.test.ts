@@ -67,6 +67,43 @@ test("a host takes back a drop, but no user's deletion before or after it", () =
   expect(host.read("SELECT key FROM _patina_meta WHERE key LIKE 'kept-row%'")).toEqual([]);
 });
 
+test.each([
+  ["any client", undefined, ["kept"]],
+  ["a token for its app", ["we*"], ["kept"]],
+  ["a token for another app", ["db"], ["gone", "kept"]],
+])("a dropped row that %s has deleted since, with no tombstone left", (_, apps, rewritten) => {
+  write(
+    host,
+    ["gone", "kept"].map((id) => ({ table: "free", values: { id, app: "web", worker: "w" } })),
+  );
+  writeAlone(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")), 2000);
+  forget(5000);
+  const deleteRow = (id: string): unknown => {
+    const [outcome] = other.commit(
+      [{ kind: "rows", rows: [{ table: "free", values: { id }, deleted: true }], apps }],
+      6000,
+    );
+    return outcome?.ok === true && outcome.rows.length;
+  };
+  expect([deleteRow("gone"), deleteRow("gone"), deleteRow("never written")]).toEqual([1, 0, 0]);
+  const [former, returned] = [new Database(hostPath), openTestDatabase(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
+  onTestFinished(() => [former, returned].forEach((it) => it.close()));
+  returned.renew();
+  returned.join(other.snapshot(undefined, 1 << 20).changes, new Map());
+  returned.droppedRows.saveCopiesFrom(former);
+  expect(returned.droppedRows.nextRewrites(9).rewrites.map((it) => it.write.values["id"])).toEqual(rewritten);
+});
+
+test("a host that gets the drop and a later deletion together takes back only the other rows", () => {
+  write(
+    host,
+    ["gone", "kept"].map((id) => ({ table: "owned", values: { id, worker: "w" } })),
+  );
+  const drop = writeAlone(other, other.droppedRows.buildDropWrites("w", other.workerRows.of("w")), 2000);
+  host.apply([drop, writeAlone(other, [{ table: "owned", values: { id: "gone" }, deleted: true }], 3000)]);
+  expect(rescues().map(({ values }) => values["id"])).toEqual(["kept"]);
+});
+
 test("an operator's removal is not taken back, and its tombstones are forgotten", () => {
   write(
     host,

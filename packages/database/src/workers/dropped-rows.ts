@@ -16,6 +16,7 @@ import { encodeKey } from "../rows/row-codec.ts";
 import { readMeta } from "../tables/layout.ts";
 import { ORDERS } from "../tables/orders.ts";
 import type { Workers } from "../tables/workers.ts";
+import { lateDeletionsSince } from "./late-deletions.ts";
 import { RewritePolicy } from "./rewrite-policy.ts";
 import { dropRecordsSince, hashKey } from "./row-drop-records.ts";
 import { saveFormerRows } from "./save-former-rows.ts";
@@ -78,11 +79,12 @@ export class DroppedRows {
     const oldestRow = savedRows.reduce((oldest, row) => (row.hlc < oldest.hlc ? row : oldest));
     // A row can only have been dropped after it was written, so older records are irrelevant.
     const records = dropRecordsSince(db, oldestRow.hlc);
+    const lateDeletions = lateDeletionsSince(db, oldestRow.hlc);
     const rewrites: RowRewrite[] = [];
     const copiesToDiscard: KeptRow[] = [];
     for (const kept of savedRows) {
       // The decision is "forget", "wait" (look again in the next pass), or the write that brings the row back.
-      const decision = this.#policy.decide(kept, records);
+      const decision = this.#policy.decide(kept, records, lateDeletions);
       if (decision === "forget") copiesToDiscard.push(kept);
       else if (decision !== "wait") rewrites.push({ kept, write: decision });
     }

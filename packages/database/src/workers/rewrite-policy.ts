@@ -16,6 +16,7 @@ import type { Clock } from "../rows/row-clock.ts";
 import type { TableRows } from "../rows/rows.ts";
 import type { Workers } from "../tables/workers.ts";
 import { wasDeletedByRemoval } from "./deleted-by-removal.ts";
+import { isDeletedAfter, type LateDeletionRecord } from "./late-deletions.ts";
 import { isLateWriteOfRemovedHost } from "./late-writes.ts";
 import type { DropRecord } from "./row-drop-records.ts";
 import type { WorkerRows } from "./worker-rows.ts";
@@ -45,7 +46,11 @@ export class RewritePolicy {
   }
 
   /** Decides about one saved row. `automaticRemovals` say when hosts were removed, and which rows were deleted. */
-  decide(copy: KeptRow, automaticRemovals: readonly DropRecord[]): Decision {
+  decide(
+    copy: KeptRow,
+    automaticRemovals: readonly DropRecord[],
+    lateDeletions: readonly LateDeletionRecord[],
+  ): Decision {
     const tableRows = this.#context.engine.rows.get(copy.table);
     const key = decodeKey(copy.key, copy.key.length); // The second argument is only a size limit.
     // The row cannot be rewritten if its table is gone, or now has a different primary key.
@@ -57,8 +62,10 @@ export class RewritePolicy {
     const currentRow = tableRows.read(key, saved.key);
     const rewrite = this.#undoWriteOfRemovedHost(lost, currentRow?.clock ?? tombstone);
     if (rewrite !== undefined) return rewrite;
-    const isDeleted = currentRow === undefined;
-    return isDeleted ? this.#undoDeletionByRemoval(lost, automaticRemovals) : "forget";
+    if (currentRow !== undefined) return "forget";
+    const app = tableRows.appOf(key, decodeState(tableRows.table, saved.state, saved.state.length).values);
+    const removals = automaticRemovals.filter((it) => !isDeletedAfter(it, saved, app, lateDeletions));
+    return this.#undoDeletionByRemoval(lost, removals);
   }
 
   /**

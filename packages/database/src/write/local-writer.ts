@@ -15,6 +15,7 @@ import type { DatabaseLimits } from "../sqlite/limits.ts";
 import { sqlError } from "../sqlite/sqlite-error.ts";
 import type { Transactions } from "../sqlite/transactions.ts";
 import type { MoveNotes } from "../tables/moves.ts";
+import { buildLateDeletion, type MissingRow } from "../workers/late-deletions.ts";
 import type { CapturedWrites } from "./captured-writes.ts";
 import type { HandoffWrites } from "./handoff-writes.ts";
 import type { ObjectWrites } from "./object-writes.ts";
@@ -97,9 +98,17 @@ export class LocalWriter {
   }
 
   #writeObjects(db: Database, tables: Tables, write: ObjectsWrite, wallMs: number): WriteOutcome {
-    const { objects, limits } = this.#parts;
-    const pending = collectWithinLimits(objects.prepareRows(write.rows, tables), limits);
+    const { objects, limits, self, origins } = this.#parts;
+    const missing: MissingRow[] = [];
+    const pending = collectWithinLimits(
+      objects.prepareRows(write.rows, tables, (row) => missing.push(row)),
+      limits,
+    );
     if (write.apps !== undefined) assertAppsAllowed(pending, write.apps);
+    if (missing.length > 0) {
+      const record = buildLateDeletion(db, missing, write.apps, `${self}:${origins.holding(self).head}`);
+      pending.push(...objects.prepareRows(record, tables));
+    }
     const outcome = this.#checkAndStore(db, pending, [pending.length], wallMs);
     if (!outcome.ok) return outcome;
 

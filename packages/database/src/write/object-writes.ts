@@ -21,6 +21,7 @@ import { encodeState } from "../rows/state-codec.ts";
 import { assertKeyText, notUnicode } from "../rows/unicode.ts";
 import { isStoredAsIs } from "../tables/affinity.ts";
 import type { Table } from "../tables/layout.ts";
+import type { MissingRow } from "../workers/late-deletions.ts";
 import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.ts";
 import { typedRow } from "./typed-row.ts";
 
@@ -54,12 +55,18 @@ export class ObjectWrites {
 
   /**
    * Yields the rows that get new values or a new timestamp. Throws `sql-error` or `bad-request` for an object that
-   * does not fit its table.
+   * does not fit its table. `onMissing` is called for each deletion that has no effect.
    */
-  *prepareRows(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
+  *prepareRows(
+    writes: readonly RowWrite[],
+    tables: ReadonlyMap<string, TableRows>,
+    onMissing?: (row: MissingRow) => void,
+  ): Generator<PendingRow> {
     for (const target of targetsOf(writes, tables)) {
       const row = this.#prepareRow(target);
       if (row !== undefined) yield row;
+      else if (target.write.deleted === true && target.write.unlessAfter === undefined)
+        onMissing?.({ table: target.rows.table.name, key: target.keyBytes });
     }
   }
 

@@ -28,6 +28,7 @@ const MEANINGS: Readonly<Record<Outcome, string>> = {
   delete: "rows are deleted",
   earlier: "left alone: last written before the time of --to",
   newer: "left alone: changed meanwhile",
+  doubtful: "left alone: may have been deleted after --until; see --include-doubtful",
   moved: "left alone: moved from or to another region",
   registered: "left alone: a running registrar or scheduler holds their lease; change them through it",
   "handed-over": "left alone: another worker owns them now; see --handoffs",

@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Database } from "@patina/sqlite";
 import { encodeKey } from "@patina/database";
-import { type Fleet, outputOf, runPatina } from "@patina/testkit";
+import { type Fleet, outputOf, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.ts";
 import { agreedRows, checkpointOf, outcomesOf, startPatina } from "../testing/undoing.ts";
@@ -263,4 +263,28 @@ test("an undo across moves that the region has forgotten is refused", async () =
   expect(await machines("f")).toEqual([]);
   expect(await undo(id, ...selection, "--only", "changed", "--yes")).toEqual({ status: 0 });
   expect(await undo(id, ...selection, "--ignore-old-moves", "--yes")).toEqual({ status: 0, insert: 1 });
+});
+
+test("an undo leaves rows alone that may have been deleted after --until", async () => {
+  await put(1, "h", "h1");
+  const id = await checkpointOf(fleet);
+  await fleet.skip({ seconds: 1 });
+  const selection = [
+    "--where",
+    "app = 'h'",
+    "--ignore-old-moves",
+    "--until",
+    new Date(fleet.nowMs()).toISOString(),
+    "--yes",
+  ];
+  await fleet.skip({ seconds: 1 });
+  await drop(1, "h1");
+  await fleet.untilEqual("iad");
+  expect(await undo(id, ...selection)).toEqual({ status: 0, newer: 1 });
+  await fleet.skip({ hours: 3 });
+  const tombstones = "SELECT 1 FROM _patina_tombstones WHERE tbl = 'machines'";
+  for (const { client } of fleet.hosts("iad"))
+    await until("the deletion is forgotten", async () => (await client.query(tombstones)).rows.length === 0, 120_000);
+  expect(await undo(id, ...selection)).toEqual({ status: 0, doubtful: 1 });
+  expect(await undo(id, ...selection, "--include-doubtful")).toEqual({ status: 0, insert: 1 });
 });

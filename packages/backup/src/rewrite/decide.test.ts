@@ -24,3 +24,18 @@ test.each([
     expect(decideRowRewrite({ ...row, present }, { actions: ACTIONS, mayHandOver: true })).toMatchObject(expected);
   }
 });
+
+test.each([
+  [30n, { kind: "write", action: "insert" }],
+  [31n, { why: "doubtful" }],
+])("a row without a trace, if the deletions up to %s are forgotten", (forgottenUpTo, expected) => {
+  const row = {
+    wanted: [1n],
+    present: { values: undefined, stamp: undefined },
+    bounds: { until: 30n, forgottenUpTo },
+    owners: { wanted: "a", present: undefined },
+    hasMoved: false,
+    isRegistered: false,
+  };
+  expect(decideRowRewrite(row, { actions: ACTIONS, mayHandOver: true })).toMatchObject(expected);
+});

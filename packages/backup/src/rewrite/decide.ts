@@ -10,13 +10,22 @@ import { isSameValue } from "@patina/database";
  * Why a row is left unchanged:
  *
  * - `earlier`, `newer`: its last write is outside the `Bounds`.
+ * - `doubtful`: it may have been deleted after the `Bounds`, but its tombstone is gone.
  * - `moved`: its machine has moved between regions.
  * - `registered`: a running registrar maintains it.
  * - `handed-over`: it now belongs to another worker.
  * - `owner-absent`: the agent that would have to write it is not available.
  * - `refused`: the agent rejected the write.
  */
-export type LeftBecause = "earlier" | "newer" | "moved" | "registered" | "handed-over" | "owner-absent" | "refused";
+export type LeftBecause =
+  | "earlier"
+  | "newer"
+  | "doubtful"
+  | "moved"
+  | "registered"
+  | "handed-over"
+  | "owner-absent"
+  | "refused";
 export type Action = "insert" | "update" | "delete";
 
 /** A row in the running cluster. */
@@ -41,6 +50,8 @@ export interface Bounds {
   readonly until: Hlc;
   /** Writes by an owner who took over the row after this epoch are kept too, whatever their timestamps. */
   readonly epoch?: number | undefined;
+  /** The time of the latest deletion whose tombstone is gone. A row without any trace may have been deleted that late. */
+  readonly forgottenUpTo?: Hlc | undefined;
 }
 
 export interface Rules {
@@ -82,8 +93,11 @@ export function decideRowRewrite(row: RowCase, rules: Rules): Decision {
   return { kind: "write", action, owner, unlessAfter: present.stamp?.hlc ?? bounds.until };
 }
 
-function outOfBounds({ stamp }: Present, { earlier, until, epoch = Infinity }: Bounds): LeftBecause | undefined {
-  if (stamp === undefined) return undefined;
+function outOfBounds(
+  { stamp }: Present,
+  { earlier, until, epoch = Infinity, forgottenUpTo = 0n }: Bounds,
+): LeftBecause | undefined {
+  if (stamp === undefined) return forgottenUpTo > until ? "doubtful" : undefined;
   if (stamp.hlc > until || stamp.epoch > epoch) return "newer";
   return earlier !== undefined && stamp.hlc > earlier.after && stamp.hlc <= earlier.upTo ? "earlier" : undefined;
 }

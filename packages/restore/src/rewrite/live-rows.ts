@@ -6,7 +6,7 @@
  */
 import { type PatinaClient } from "@patina/api/client";
 import type { Present } from "@patina/backup";
-import type { SqlValue } from "@patina/base";
+import type { Hlc, SqlValue } from "@patina/base";
 import { type TableSchema, quoteName, rowsTable, encodeKey, keyEquals } from "@patina/database";
 import { select } from "./exact-query.ts";
 
@@ -42,6 +42,12 @@ async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: read
   const keyTuples = keys.map((key, i) => `(${i},x'${Buffer.from(encodeKey(key)).toString("hex")}')`);
   const from = `(VALUES ${keyTuples.join()}) CROSS JOIN _patina_tombstones ON tbl = ? AND key = column2`;
   return select(client, ["column1", "hlc", "epoch"], from, [table.name]);
+}
+
+/** The time of the latest deletion whose tombstone has been purged, or 0. */
+export async function latestForgottenDeletion(client: PatinaClient): Promise<Hlc> {
+  const [row] = await select(client, ["value"], "_patina_meta WHERE key = 'horizon'", []);
+  return BigInt(String(row?.[0] ?? 0));
 }
 
 /** The columns that are stored, in the schema's order. */

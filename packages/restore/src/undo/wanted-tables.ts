@@ -13,6 +13,7 @@ import { type Database } from "@patina/sqlite";
 import type { WantedTable } from "../rewrite/compare.ts";
 import { lastMoveMs } from "../rewrite/internal-tables.ts";
 import type { LiveCluster } from "../rewrite/live-cluster.ts";
+import { latestForgottenDeletion } from "../rewrite/live-rows.ts";
 import type { RewriteOptions } from "../rewrite/rewrite.ts";
 import { differingRows } from "./differing-rows.ts";
 import type { Past } from "./past.ts";
@@ -21,6 +22,8 @@ import { type Selection, selectTables } from "./selection.ts";
 export interface UndoOptions extends Selection, Rules, RewriteOptions {
   /** The operator knows that no selected machine has moved between regions, even if the region has forgotten moves. */
   readonly ignoresOldMoves: boolean;
+  /** Rows return even if they may have been deleted after the last time to revert. */
+  readonly includesDoubtful: boolean;
 }
 
 /** `past` is the restored checkpoint, and `bounds` gives the timestamps of the writes that may be reverted. */
@@ -39,7 +42,8 @@ export async function* wantedTables(
   for (const selected of tables) {
     const { table } = selected;
     say(`comparing ${table.name}`);
-    const rows = await differingRows(cluster.reader, db, selected, bounds);
+    const forgottenUpTo = undo.includesDoubtful ? undefined : await latestForgottenDeletion(cluster.reader);
+    const rows = await differingRows(cluster.reader, db, selected, { ...bounds, forgottenUpTo });
     const moves = moveNotesIn(db, table);
     // A machine has moved since the checkpoint if its current note differs from the checkpoint's.
     const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;

@@ -38,6 +38,7 @@ interface UndoFlags extends CommonOptions, RewriteFlags, Omit<DestructiveFlags, 
   readonly only?: readonly Action[];
   readonly handoffs?: boolean;
   readonly ignoreOldMoves?: boolean;
+  readonly includeDoubtful?: boolean;
 }
 
 /** Maps what happened to a row, as `--only` names it, to the write that undoes it. */
@@ -67,6 +68,7 @@ export function addRegionUndo(region: Command): void {
       actionsOf,
     )
     .option("--handoffs", "also revert rows that have since been transferred to another worker")
+    .option("--include-doubtful", "also bring back rows that may have been deleted after --until")
     .option("--ignore-old-moves", "continue even if the region may have forgotten machine moves made since --to");
   withDestructiveOptions(withCommon(withRewriting(command)), { needsYes: true })
     .addHelpText("after", HELP)
@@ -102,6 +104,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     actions: only,
     mayHandOver: flags.handoffs === true,
     ignoresOldMoves: flags.ignoreOldMoves === true,
+    includesDoubtful: flags.includeDoubtful === true,
     notesDir: join(configDir(), "undos"), // Where this workstation records unfinished undos.
     ...rewriteOptions(dryRunUnlessYes(flags), auditEvent),
   };
@@ -154,6 +157,7 @@ function commandLineToApply(region: string, flags: UndoFlags, until: string): st
   if (where !== undefined) words.push(`--where ${shellQuoteSql(where)}`);
   for (const [what, action] of UNDONE_BY) if (only.includes(action)) words.push(`--only ${what}`);
   if (flags.handoffs === true) words.push("--handoffs");
+  if (flags.includeDoubtful === true) words.push("--include-doubtful");
   if (flags.ignoreOldMoves === true) words.push("--ignore-old-moves");
   if (absentOwners !== "refuse") words.push(`--absent-owners ${absentOwners}`);
   if (reason !== undefined) words.push(`--reason ${shellWord(reason)}`);

@@ -37,8 +37,8 @@ export const PLANTED_DEMOTIONS = [
   },
   {
     name: "demotion: a minority revives hosts that it has declared dead",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: 'if (previousPresence !== "silent") return true;',
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: 'if (before.forRemoval !== "silent") return true;',
     to: "return true;",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
@@ -82,23 +82,23 @@ export const PLANTED_FAILOVERS = [
 export const PLANTED_HOSTS = [
   {
     name: "hosts: a minority hides hosts that the routers hear",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: " || isSeenOnlyByRouters(host, this.reach.roll)",
-    to: "",
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: "!hasDeparted && !isOnRoll &&",
+    to: "!hasDeparted &&",
     complaint: /served: /,
   },
   {
     name: "hosts: a minority keeps dead machines passing",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "return this.reach.roll?.isWhole === true &&",
-    to: "return this.reach.roll === null &&",
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: "return reach.roll?.isWhole === true &&",
+    to: "return reach.roll === null &&",
     complaint: /dead: /,
   },
   {
     name: "hosts: doubt revives a dead machine",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "this.#definitelyDown.add(node);",
-    to: "this.#definitelyDown.add(node);\n    else this.#definitelyDown.delete(node);",
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: "(before.isDefinitelyDown || isSilenceConclusive(host))",
+    to: "isSilenceConclusive(host)",
     complaint: /revived: /,
   },
   {

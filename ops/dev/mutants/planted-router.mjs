@@ -42,9 +42,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "isUncertain && this.#getsBenefitOfDoubt(",
-    to: "isUncertain && nowMs < 0 && this.#getsBenefitOfDoubt(",
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: "mayBeRunning && getsBenefitOfDoubt(",
+    to: "mayBeRunning && host.nowMs < 0 && getsBenefitOfDoubt(",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {

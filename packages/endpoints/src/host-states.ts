@@ -38,6 +38,8 @@ export interface AgentSeen {
   readonly isRemoved?: boolean;
   /** The region has not recorded this agent's worker name yet. */
   readonly isUnnamed?: boolean;
+  /** The agent has the same worker name as the observing agent. */
+  readonly hasObserversName?: boolean;
   /** The node ids of the hosts that got the same worker name earlier. */
   readonly olderNodes?: readonly string[];
 }
@@ -93,12 +95,12 @@ export const HOST_STATES = {
 
 export type HostState = keyof typeof HOST_STATES;
 
-/** A host's provisional state, judged by contact alone. `stateOf` may still change it to `waiting` or `removed`. */
+/** A host's provisional state, judged by contact alone. `judgeHost` may make it `waiting` or `removed`. */
 export type Presence = Exclude<HostState, "waiting" | "removed">;
 
 export interface ObservedHost {
   readonly agent: AgentSeen;
-  presence: Presence;
+  readonly presence: Presence;
 }
 
 const GRACE_MS = {
@@ -118,16 +120,6 @@ export function lastKnownStateOf({ state, departure, wasDead }: AgentSeen): Agen
   if (state !== undefined) return state;
   if (departure !== undefined) return departure.how;
   return wasDead === true ? "dead" : undefined;
-}
-
-/** The host's final state. `presences` must include the older hosts with its worker name. */
-export function stateOf({ agent, presence }: ObservedHost, presences: ReadonlyMap<string, Presence>): HostState {
-  if (agent.isRemoved === true) return "removed";
-  if (presence !== "up") return presence;
-  // A reachable host waits until its name is recorded, and no older host holds that name.
-  if (agent.isUnnamed === true) return "waiting";
-  const olderHolder = nameHolderAmong(agent.olderNodes, presences);
-  return olderHolder ? "waiting" : "up";
 }
 
 /** Returns the first of these nodes whose state lets it hold its worker name. */

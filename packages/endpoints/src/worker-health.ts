@@ -1,12 +1,6 @@
 /**
  * Tracks the state of every host in a region from one agent's point of view, and reports which workers are down.
- *
- * If one of 10 hosts becomes unreachable, it is `silent`, and its machines lose their traffic. If 7 do, this agent is
- * in a _minority_, and may itself be the isolated one. An unreachable host that may still be running is then only
- * `doubted`, and keeps its traffic. Two steps tell which hosts those are:
- *
- * 1. Gossip and the routers' roll call give a first verdict. Absences, and with them all removals, follow only this.
- * 2. Without a majority, a probe of the host's API port may change `silent` to `doubted`, or the reverse.
+ * `judgeHost` decides each state. This class gathers its evidence, and keeps its verdicts for the next evaluation.
  */
 import type { ProbeVerdict } from "./host-probes.ts";
 import {
@@ -18,11 +12,11 @@ import {
   nameHolderAmong,
   type ObservedHost,
   type Presence,
-  stateOf,
 } from "./host-states.ts";
+import { type HostVerdict, judgeHost } from "./host-verdict.ts";
 import type { Exclusion } from "./out.ts";
-import { isSeenOnlyByRouters, RegionReach } from "./region-reach.ts";
-import { type Roll, ROLL_CALL } from "./router-rolls.ts";
+import { RegionReach } from "./region-reach.ts";
+import type { Roll } from "./router-rolls.ts";
 
 /** Workers without a running agent. */
 export type WorkersDown = ReadonlyMap<string, Absence>;
@@ -52,15 +46,6 @@ export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
   readonly sinceMs: number;
 }
 
-const WAIT_FOR_ROUTERS_MS = ROLL_CALL.validMs;
-/** These presences end by themselves, for example when a grace period runs out. */
-const TRANSIENT_PRESENCES: readonly Presence[] = ["awaited", "restarting", "catching-up"];
-
-/** How long a host must be silent to be definitely down. An isolated agent notices its isolation sooner than this. */
-const SURE_AFTER_MS = 60_000;
-/** How long a running host may take to notice a network partition, and to appear on the roll. */
-const TIME_TO_JOIN_ROLL_MS = ROLL_CALL.heardMs;
-
 const MERELY_UNREACHABLE = undefined;
 const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [MERELY_UNREACHABLE, "left", "renamed", "evicted"];
 const LONG_GONE_MS = 3_600_000;
@@ -68,19 +53,12 @@ const LONG_GONE_MS = 3_600_000;
 export class WorkerHealth {
   readonly reach = new RegionReach();
   readonly #contacts = new Map<string, HostContact>();
-  /** The presences after the first step. */
+  /** The presences by contact alone. */
   readonly #presences = new Map<string, Presence>();
-  readonly #states = new Map<string, HostState>();
+  readonly #verdicts = new Map<string, HostVerdict>();
   readonly #absences = new Map<string, NodeAbsence | undefined>();
-  /**
-   * The silent hosts that are never doubted. Say iad-3 dies at 9:00, and at 10:00 this agent loses contact with most of
-   * its region. It keeps sending traffic to the hosts that it cannot reach, but must still leave out iad-3.
-   */
   readonly #definitelyDown: Set<string>;
-  /** The hosts that are silent only because they reply to no probe. */
   #unanswering: ReadonlySet<string> = new Set();
-  /** The hosts that were silent at the end of the last evaluation. */
-  #silent: ReadonlySet<string> = new Set();
   #mayChangeWithTime = false;
 
   /** `downInLastRun` is the list that this agent saved from `definitelyDownNodes` before its restart. */
@@ -94,20 +72,23 @@ export class WorkerHealth {
    */
   evaluate(agents: readonly AgentSeen[], nowMs: number, witnesses: Witnesses = {}): WorkersDown {
     const { askRouters = () => undefined, probeVerdictOf = () => undefined } = witnesses;
-    // Give each new node a provisional state first, because `askRouters` may throw, or may call `this.stateOf`.
-    for (const { node } of agents) if (!this.#states.has(node)) this.#states.set(node, "awaited");
-    // Compute all presences before any final state. A replacement for `iad-3` is `waiting` while the old `iad-3` is
-    // `up`, so one host's state can depend on another host's presence.
+    // Observe all hosts before judging any. A replacement for `iad-3` is `waiting` while the old `iad-3` is `up`, so
+    // one host's state can depend on another host's presence.
     const hosts = agents.map((agent) => this.#observe(agent, nowMs));
-    this.reach.update(hosts, nowMs, askRouters, (node) => this.#states.get(node) === "doubted");
-    this.#mayChangeWithTime = this.reach.mayChangeWithTime;
-    for (const host of hosts) this.#settlePresence(host, nowMs);
-    for (const host of hosts) this.#absences.set(host.agent.node, this.#currentAbsence(host, nowMs));
-    this.#applyProbes(hosts, probeVerdictOf);
-    this.#keepSilentDuringSuspicions(hosts);
-    for (const host of hosts) this.#states.set(host.agent.node, stateOf(host, this.#presences));
+    this.reach.update(hosts, nowMs, askRouters, (node) => this.stateOf(node) === "doubted");
+    const probed = new Set(this.reach.hostsToProbe);
+    const judged = hosts.map((host) => {
+      const { node } = host.agent;
+      const probe = probed.has(node) ? probeVerdictOf(node) : undefined;
+      return { agent: host.agent, verdict: this.#judge(host, nowMs, probe) };
+    });
+    this.#unanswering = new Set(judged.flatMap(({ agent, verdict }) => (verdict.isUnanswering ? agent.node : [])));
+    this.#mayChangeWithTime = this.reach.mayChangeWithTime || judged.some((it) => it.verdict.mayChangeWithTime);
     // If a router has responded, its roll call is a second witness.
-    return findDownWorkers(hosts, this.reach.roll === undefined ? this.#unanswering : new Set());
+    return findDownWorkers(
+      judged.map(({ agent, verdict }) => ({ agent, presence: verdict.forTraffic })),
+      this.reach.roll === undefined ? this.#unanswering : new Set(),
+    );
   }
 
   /** The agent saves this list for its next run. */
@@ -129,7 +110,13 @@ export class WorkerHealth {
 
   /** Returns the node's state, or undefined if the node has never been evaluated. */
   stateOf(node: string): HostState | undefined {
-    return this.#states.get(node);
+    // A new node needs a provisional state, because `askRouters` may throw, or may ask for the state.
+    return this.#verdicts.get(node)?.state ?? (this.#presences.has(node) ? "awaited" : undefined);
+  }
+
+  /** Whether the machines that came from this node can be healthy. */
+  getsTraffic(node: string): boolean {
+    return this.#verdicts.get(node)?.getsTraffic ?? this.#presences.has(node);
   }
 
   /** Returns the first of these nodes whose state lets it hold its worker name. */
@@ -151,77 +138,25 @@ export class WorkerHealth {
     // After this agent restarts, each host gets a grace period to make contact. A host that was already down before the
     // restart must get no grace period, so it is marked as `wasDead`.
     const facts = this.#definitelyDown.has(agent.node) ? { ...agent, wasDead: true } : agent;
-    return { agent, presence: this.#contactWith(agent.node).observe(facts, nowMs) };
+    const presence = this.#contactWith(agent.node).observe(facts, nowMs);
+    this.#presences.set(agent.node, presence);
+    return { agent, presence };
   }
 
-  #applyProbes(hosts: readonly ObservedHost[], verdictOf: (node: string) => ProbeVerdict | undefined): void {
-    const probed = new Set(this.reach.hostsToProbe);
-    const unanswering = new Set<string>();
-    for (const host of hosts) {
-      const { node } = host.agent;
-      const verdict = probed.has(node) ? verdictOf(node) : undefined;
-      const isOnRoll = this.reach.roll?.nodes.includes(node) === true;
-      if (host.presence === "silent" && verdict === "replies") host.presence = "doubted";
-      if (host.presence === "doubted" && verdict === "unanswered" && !isOnRoll) {
-        host.presence = "silent";
-        unanswering.add(node);
-      }
-    }
-    this.#unanswering = unanswering;
-  }
-
-  /** A silent host's rows may be long outdated, so a brief suspicion of another host must not bring them back. */
-  #keepSilentDuringSuspicions(hosts: readonly ObservedHost[]): void {
-    if (this.reach.isMerelySuspecting)
-      for (const host of hosts)
-        if (host.presence === "doubted" && this.#silent.has(host.agent.node)) host.presence = "silent";
-    this.#silent = new Set(hosts.flatMap(({ agent, presence }) => (presence === "silent" ? agent.node : [])));
-  }
-
-  /** Records the host's presence. In a minority, `silent` changes to `doubted` if the host may still be running. */
-  #settlePresence(host: ObservedHost, nowMs: number): void {
-    const { node } = host.agent;
-    this.#updateDefinitelyDown(host, nowMs);
-    const isUncertain = host.presence === "silent" && this.#mayBeRunning(host);
-    if (isUncertain || TRANSIENT_PRESENCES.includes(host.presence)) this.#mayChangeWithTime = true;
-    if (isUncertain && this.#getsBenefitOfDoubt(node, nowMs)) host.presence = "doubted";
-    this.#presences.set(node, host.presence);
-  }
-
-  /** Without new evidence, the earlier verdict stands. */
-  #updateDefinitelyDown(host: ObservedHost, nowMs: number): void {
-    const { node, departure } = host.agent;
-    // A host with a departure needs no entry, because `#mayBeRunning` reads the departure itself.
-    if (host.presence !== "silent" || departure !== undefined || isSeenOnlyByRouters(host, this.reach.roll))
-      this.#definitelyDown.delete(node);
-    else if (this.#isSilenceConclusive(node, nowMs)) this.#definitelyDown.add(node);
-  }
-
-  #isSilenceConclusive(node: string, nowMs: number): boolean {
-    // This agent reaches at least half of its region, so a long silence is the host's fault.
-    if (this.reach.minoritySinceMs === undefined)
-      return this.#contactWith(node).unreachableForMs(nowMs) >= SURE_AFTER_MS;
-    // This agent may be isolated. A host that is not on the roll is down only if it has had time to get onto it.
-    return this.reach.roll?.isWhole === true && nowMs - this.reach.minoritySinceMs >= TIME_TO_JOIN_ROLL_MS;
-  }
-
-  #mayBeRunning(host: ObservedHost): boolean {
-    // A host with a departure is down, unless the roll shows otherwise.
-    if (host.agent.departure !== undefined) return isSeenOnlyByRouters(host, this.reach.roll);
-    return !this.#definitelyDown.has(host.agent.node);
-  }
-
-  /** Whether a silent host that may still be running should get traffic. */
-  #getsBenefitOfDoubt(node: string, nowMs: number): boolean {
-    if (this.reach.minoritySinceMs === undefined) return false; // An agent that reaches half trusts its own view.
-    const previousPresence = this.#presences.get(node);
-    // The host has only just fallen silent, or was already doubted. This agent's isolation may be the only cause.
-    if (previousPresence !== "silent") return true;
-    // The host was already silent, and has lost its traffic. When most hosts really die at once, some fall silent
-    // before this agent notices the minority, and their traffic must not return. So the host gets traffic again only if
-    // it is on the roll, or if no router responds in time, which suggests that this agent is the isolated one.
-    if (this.reach.roll !== undefined) return this.reach.roll.nodes.includes(node);
-    return nowMs - this.reach.minoritySinceMs >= WAIT_FOR_ROUTERS_MS;
+  #judge({ agent, presence }: ObservedHost, nowMs: number, probe: ProbeVerdict | undefined): HostVerdict {
+    const { node } = agent;
+    const unreachableForMs = this.#contactWith(node).unreachableForMs(nowMs);
+    const isNameHeld = nameHolderAmong(agent.olderNodes, this.#presences) !== undefined;
+    const { forRemoval, forTraffic } = this.#verdicts.get(node) ?? {};
+    const verdict = judgeHost(
+      { agent, presence, nowMs, unreachableForMs, reach: this.reach, probe, isNameHeld },
+      { forRemoval, forTraffic, isDefinitelyDown: this.#definitelyDown.has(node) },
+    );
+    this.#verdicts.set(node, verdict);
+    this.#absences.set(node, this.#currentAbsence({ agent, presence: verdict.forRemoval }, nowMs));
+    if (verdict.isDefinitelyDown) this.#definitelyDown.add(node);
+    else this.#definitelyDown.delete(node);
+    return verdict;
   }
 
   #currentAbsence(host: ObservedHost, nowMs: number): NodeAbsence | undefined {

@@ -67,6 +67,7 @@ export function gatherAgentFacts(
       isRemoved: claimedName !== undefined && removedNodes(orders.of(claimedName)).includes(node),
       isInTransfer: worker !== undefined && isInTransfer(orders.of(worker), node, wallMs),
       isUnnamed: isSelf && workerByNode.get(node) !== ownWorker,
+      hasObserversName: claimedName === ownWorker,
       // Older hosts matter only in a name conflict, so they are looked up only for a live node.
       olderNodes: competesForName ? olderNodesOf(daemon, node, claimedName) : [],
     };

@@ -14,7 +14,6 @@ import {
   type Absence,
   type AgentSeen,
   type AskHost,
-  HOST_STATES,
   HostProbes,
   type HostState,
   isAgentReachable,
@@ -286,14 +285,7 @@ export class WorkerLiveness {
 
   /** Whether the node is in a state in which its machines can be healthy. */
   getsTraffic(node: string): boolean {
-    const { workers, owners } = this.#daemon.database;
-    const state = this.stateOf(node);
-    if (HOST_STATES[state].traffic !== "yes") return false;
-    if (state !== "doubted") return true;
-    // A `doubted` host is unreachable, but keeps its traffic because the fault may be at this agent. The exception is a
-    // host whose worker name this agent has taken over: lookups must not list both hosts' machines.
-    const sharesOurName = workers.all().get(node) === owners.self.worker;
-    return !sharesOurName;
+    return this.#health.getsTraffic(node);
   }
 
   repliesAtApiPort(node: string): boolean {

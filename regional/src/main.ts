@@ -112,7 +112,8 @@ function createComponents(config: Config, daemon: Daemon, routers: Routers): Com
     location: config.location,
   });
   const workerTracking = new WorkerTracking(daemon, {
-    addressColumn: config.endpoints.address_column,
+    rules: { addressColumn: config.endpoints.address_column, only: config.endpoints.only },
+    ownAddress: config.gossip.advertise ?? config.gossip.address,
     routerReports: peerFinder,
     askHost: askHostsOverHttp(daemon),
     savedDownNodes: openDownNodesFile(daemon),

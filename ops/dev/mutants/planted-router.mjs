@@ -34,6 +34,13 @@ export const PLANTED_ROUTER = [
     test: "packages/endpoints/src/judge.test.ts",
   },
   {
+    name: "an app fails open to an address that another worker has taken over",
+    file: "packages/endpoints/src/address-use.ts",
+    from: "successor: workerAt.get(gossip)",
+    to: "successor: undefined",
+    test: "regional/src/machines/reused-addresses.test.ts",
+  },
+  {
     name: "a drained machine is the last resort",
     file: "packages/endpoints/src/judge.ts",
     from: 'started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost")',

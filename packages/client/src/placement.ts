@@ -105,8 +105,10 @@ interface Out {
   readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
   /** The id prefixes of machines whose registrar, the process that registers them, has let its lease expire. */
   readonly registrars?: readonly string[];
-  /** For each worker, the ids of the machines that came from an earlier host with the same worker name. */
+  /** For each worker, the ids of the machines that came from an earlier host of that name, or are in `reused`. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
+  /** By dead worker and machine id, the running worker that has taken over the machine's address. */
+  readonly reused?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** Workers that have been unreachable for over an hour. */
   readonly departed?: readonly string[];
   /**

@@ -53,6 +53,8 @@ export class Daemon {
   readonly deadAtLastStop: ReadonlySet<string>;
   /** The API URLs of all members that this agent knew when it last ran, by node id. */
   readonly apisAtLastStop: ReadonlyMap<string, string>;
+  /** The same members' gossip addresses. */
+  readonly addressesAtLastStop: ReadonlyMap<string, string>;
   /** Runs gossip and replication. `#replication.agent` is the replication state machine, not `this.agent`. */
   readonly #replication: AgentDriver;
   readonly #dataDir: DataDir;
@@ -77,6 +79,7 @@ export class Daemon {
     this.#dataDir = parts.dataDir;
     const remembered = parts.dataDir.rememberedPeers();
     this.apisAtLastStop = new Map(remembered.map(({ nodeId, meta }) => [nodeId, meta.api]));
+    this.addressesAtLastStop = new Map(remembered.map(({ nodeId, address }) => [nodeId, address]));
     const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;

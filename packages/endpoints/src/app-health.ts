@@ -87,6 +87,7 @@ export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   left: "the worker's agent is stopped",
   renamed: "the worker has another name now",
   "former-host": "the machines came from a former host",
+  "address-reused": "the worker is unreachable, and another worker has its address",
   "worker-down": "the worker is unreachable",
   "registrar-down": "the lease of a registrar or scheduler has expired",
   unconfirmed: "the worker is not responding, or its changes cannot be confirmed",

@@ -15,6 +15,8 @@ export interface AgentSeen {
   readonly worker: string | undefined;
   /** The agent's gossip status: `alive`, `suspect`, `dead` or `left`. Undefined if gossip does not know the agent. */
   readonly state: MemberState | undefined;
+  /** The `HOST:PORT` at which the agent gossips, or last did. */
+  readonly address?: string | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
   /** The agent was dead when the observing agent last ran. */

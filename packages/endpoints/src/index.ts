@@ -5,6 +5,7 @@
  */
 export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.ts";
 export { type Address, formatAddress, isIpv4, isIpv6, isNetwork, parseAddress } from "./address.ts";
+export { type AddressUse, findAddressUse, newOwnerOfAddress, NO_DEAD_WORKERS } from "./address-use.ts";
 export {
   type AppHealth,
   AppTrouble,
@@ -30,7 +31,14 @@ export {
   NONE_CHANGED,
   startedStateOf,
 } from "./endpoint-changes.ts";
-export { defaultEndpointRules, type EndpointRules, machineIdOf, readColumn } from "./endpoint-rules.ts";
+export {
+  addressOf,
+  defaultEndpointRules,
+  type EndpointRules,
+  isStartedRow,
+  machineIdOf,
+  readColumn,
+} from "./endpoint-rules.ts";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.ts";
 export {
   changeBetween,

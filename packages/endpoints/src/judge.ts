@@ -167,7 +167,7 @@ function demoteUnconfirmed(
 
 /**
  * Returns the healthy machines. If there is none, Patina fails open, and uses the machines of unreachable workers,
- * registrars and regions. A wrong address costs one failed connection, whereas an empty list causes an outage.
+ * registrars and regions. An unused address costs one failed connection, whereas an empty list causes an outage.
  */
 function chooseForTraffic(machines: readonly EvaluatedMachine[]): readonly EvaluatedMachine[] {
   const healthy = machines.filter(isHealthy);

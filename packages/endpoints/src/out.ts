@@ -35,6 +35,11 @@ export interface OutOfService {
   /** For each worker, the ids of machines that came from a former host with that name. They are never listed. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
   /**
+   * For each dead worker, the ids of machines whose address belongs to a running worker now, each with that worker.
+   * They are in `former` too, so that agents of 0.7.0 do not fail open to them either.
+   */
+  readonly reused?: Readonly<Record<string, Readonly<Record<string, string>>>>;
+  /**
    * Workers that have been unreachable for over an hour. Their machines no longer count towards the region's capacity.
    */
   readonly departed?: readonly string[];
@@ -60,6 +65,7 @@ export interface OutOfService {
 export type Reason =
   | Exclusion
   | "former-host"
+  | "address-reused"
   | "region-drained"
   | "region-lost"
   | "worker-down"
@@ -79,6 +85,7 @@ export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   left: "its worker's agent has been stopped for over a minute",
   renamed: "its worker has another name now",
   "former-host": "it came from a former host with its worker's name",
+  "address-reused": "its worker is unreachable, and its address belongs to another worker now",
   "worker-down": "its worker's agent does not answer",
   unconfirmed: "its worker cannot be confirmed, so other machines of its region are preferred",
   "registrar-down": "the lease of its registrar or scheduler has expired",
@@ -100,10 +107,17 @@ export function outOfServiceReason(
   if (worker !== undefined && out?.workers !== undefined && Object.hasOwn(out.workers, worker))
     return out.workers[worker];
   if (out?.drained === true) return "region-drained";
-  if (worker !== undefined && out?.former?.[worker]?.[id] === true) return "former-host";
+  if (worker !== undefined && out?.former?.[worker]?.[id] === true)
+    return newOwnerOf(id, worker, out) === undefined ? "former-host" : "address-reused";
   if (isWorkerDown) return "worker-down";
   const isLeaseExpired = out?.registrars?.some((prefix) => id.startsWith(prefix) && isLeaseOf(worker, prefix));
   return isLeaseExpired === true ? "registrar-down" : undefined;
+}
+
+/** The running worker that has taken over the address of a dead worker's machine. */
+export function newOwnerOf(id: string, worker: string, out: OutOfService | undefined): string | undefined {
+  const owner = out?.reused?.[worker]?.[id];
+  return typeof owner === "string" ? owner : undefined;
 }
 
 /**

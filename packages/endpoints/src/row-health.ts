@@ -20,6 +20,7 @@ import {
   type Cause,
   failedCheckOutput,
   isFailing,
+  newOwnerOf,
   type OutOfService,
   type Reason,
   REASON_TEXTS,
@@ -82,12 +83,14 @@ export function statusOfRow(region: RegionMachines, row: MachineRow, rules: Endp
  * also reports a machine that was stopped on purpose, or that has no address.
  */
 export function explainIfUnhealthy(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
-  const { id, reason } = assessRow(row, region.hosts, region.out, rules);
+  const { id, worker = "", reason } = assessRow(row, region.hosts, region.out, rules);
   const unmetColumn = firstUnmetColumn(row, rules);
   if (unmetColumn !== undefined) {
     // The machine is not started. Without a failed check to quote, the text is like "its state is stopped".
     return failedCheckOutput(id, region.out, row) ?? `its ${unmetColumn} is ${String(readColumn(row, unmetColumn))}`;
   }
+  if (reason === "address-reused")
+    return `its worker is unreachable, and its address belongs to ${newOwnerOf(id, worker, region.out)} now`;
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
 }

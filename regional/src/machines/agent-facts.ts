@@ -8,7 +8,14 @@ import type { HostAgent } from "./host-agent.ts";
 
 export type AgentFactsSource = Pick<
   HostAgent,
-  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "isContested" | "members" | "nodeId" | "database"
+  | "addressesAtLastStop"
+  | "credentials"
+  | "deadAtLastStop"
+  | "hasCaughtUpWith"
+  | "isContested"
+  | "members"
+  | "nodeId"
+  | "database"
 >;
 
 /** The agents that one refresh covers. */
@@ -32,6 +39,7 @@ export function gatherAgentFacts(
   daemon: AgentFactsSource,
   { roster, workers, formerNames }: AgentSelection,
   wallMs: number,
+  ownAddress: string,
 ): AgentFacts {
   const { database, nodeId } = daemon;
   const { members, orders } = database;
@@ -39,12 +47,12 @@ export function gatherAgentFacts(
   const workerByNode = new Map<string, string>();
   for (const worker of workers) for (const node of database.workers.nodesNamed(worker)) workerByNode.set(node, worker);
   const replaced = replacedNodes(workerByNode, (worker) => orders.of(worker));
-  const gossipStates = new Map(daemon.members().map((member) => [member.nodeId, member.state]));
+  const inGossip = new Map(daemon.members().map((member) => [member.nodeId, member]));
   const sinceRestoreMs = msSinceRestore(daemon, wallMs);
 
   const describe = (node: string): AgentSeen => {
     const isSelf = node === nodeId;
-    const state = isSelf ? "alive" : gossipStates.get(node);
+    const state = isSelf ? "alive" : inGossip.get(node)?.state;
     // Unlike the gossip state, this record survives restarts.
     const departure = members.departure(node);
     // A restore has dropped the node from the roster, but nobody has evicted it.
@@ -58,6 +66,7 @@ export function gatherAgentFacts(
       node,
       worker,
       state,
+      address: isSelf ? ownAddress : (inGossip.get(node)?.address ?? daemon.addressesAtLastStop.get(node)),
       departure: departure && { how: departure.how, agoMs: wallMs - hlcToMs(departure.hlc) },
       wasDead: daemon.deadAtLastStop.has(node),
       awaitedForMs: isExpectedBack ? sinceRestoreMs : undefined,
@@ -78,7 +87,7 @@ export function gatherAgentFacts(
   return {
     agents: [...currentAgents, ...formerNames.map(agentForFormerName)],
     isSelfReplaced: replaced.has(nodeId) && workerByNode.get(nodeId) === ownWorker,
-    memberCount: Math.max(roster.size, gossipStates.size),
+    memberCount: Math.max(roster.size, inGossip.size),
   };
 }
 

@@ -9,6 +9,7 @@ import type { Roll } from "@patina/endpoints";
 /** The parts of the daemon that are needed to track hosts. */
 export interface HostAgent extends Pick<
   Daemon,
+  | "addressesAtLastStop"
   | "deadAtLastStop"
   | "freshness"
   | "guardReadiness"

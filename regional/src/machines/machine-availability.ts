@@ -6,6 +6,7 @@
  * - The worker is "unconfirmed": it is suspected, or this agent may lack its latest writes.
  * - The machine's registrar reports a failed check, or has let its lease expire.
  * - The row comes from a former host with the same worker name.
+ * - The worker is down, and another worker has taken over the machine's address.
  *
  * None of these reasons changes the row. Every response therefore calls `reasonsToAvoid`, and sends the result along
  * with the rows. Caches of responses listen to `onChanged`.
@@ -16,6 +17,7 @@ import {
   administrativeExclusion,
   areAutoRemoved,
   type DownWorkers,
+  type EndpointRules,
   type Exclusion,
   type MachineRow,
   NO_WORKER,
@@ -28,6 +30,7 @@ import {
 import { FormerHosts } from "./former-hosts.ts";
 import type { HostAgent } from "./host-agent.ts";
 import { LeaseStates } from "./lease-states.ts";
+import { ReusedAddresses } from "./reused-addresses.ts";
 import type { WorkerLiveness } from "./worker-liveness.ts";
 
 export interface Unavailability {
@@ -50,6 +53,7 @@ export class MachineAvailability {
   readonly #database: HostAgent["database"];
   readonly #liveness: WorkerLiveness;
   readonly #leases: LeaseStates;
+  readonly #reusedAddresses: ReusedAddresses;
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
   #cachedExcluded: readonly string[] | undefined;
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
@@ -57,9 +61,9 @@ export class MachineAvailability {
   constructor(
     daemon: Pick<HostAgent, "database" | "onEvent" | "replica" | "now">,
     liveness: WorkerLiveness,
-    addressColumn: string,
+    rules: EndpointRules,
   ) {
-    this.formerHosts = new FormerHosts(daemon, liveness, addressColumn);
+    this.formerHosts = new FormerHosts(daemon, liveness, rules.addressColumn);
     this.#database = daemon.database;
     this.#liveness = liveness;
     this.#leases = new LeaseStates(daemon.database, liveness);
@@ -71,6 +75,7 @@ export class MachineAvailability {
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onChangedRows(event.rows);
     });
+    this.#reusedAddresses = new ReusedAddresses(daemon, liveness, rules, (workers) => this.#notify(workers));
   }
 
   /** `columns` are the columns that hold a machine's worker name. */
@@ -80,6 +85,8 @@ export class MachineAvailability {
     // Kubernetes pods have no worker, so their leases are stored under `NO_WORKER`.
     const leaseFailures = this.#leases.reasonsToAvoid(machines, [...workers, NO_WORKER]);
     const out: OutOfService = Object.assign(reasons, leftBehind, leaseFailures);
+    const reused = this.#reusedAddresses.among(machines, workers, columns);
+    if (reused !== undefined) return { hosts, out: withReused(out, reused) };
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
 
@@ -236,6 +243,13 @@ export class MachineAvailability {
   #notify(workers: readonly string[] | undefined): void {
     for (const listener of this.#listeners) listener(workers);
   }
+}
+
+/** Only a worker that is up has machines from a former host, so the two kinds of entries in `former` never collide. */
+function withReused(out: OutOfService, reused: NonNullable<OutOfService["reused"]>): OutOfService {
+  const idsOf = (owners: object) => Object.fromEntries(Object.keys(owners).map((id) => [id, true as const]));
+  const gone = Object.fromEntries(Object.entries(reused).map(([worker, owners]) => [worker, idsOf(owners)]));
+  return { ...out, former: { ...out.former, ...gone }, reused };
 }
 
 function workerNamesIn(machines: readonly MachineRow[], column: string): string[] {

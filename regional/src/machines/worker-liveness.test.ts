@@ -1,6 +1,7 @@
 /** Which workers run, and what an app's readers hear of it. */
 import type { AgentEvent } from "@patina/replication";
 import { CURRENT_REPLICA, must, replicaStateOf, type RowWrite, type Write } from "@patina/base";
+import { defaultEndpointRules } from "@patina/endpoints";
 import type { Member } from "@patina/membership";
 import { systemNow } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -33,6 +34,7 @@ beforeEach(() => {
       log,
       now,
       credentials: undefined,
+      addressesAtLastStop: new Map(),
       deadAtLastStop: new Set(),
       isContested: false,
       hasCaughtUpWith: () => true,
@@ -45,6 +47,7 @@ beforeEach(() => {
       routerReports: { recentlySeenAgents: () => undefined },
       askHost: (_, onResult) => onResult("inconclusive"),
       savedDownNodes: { read: () => [], save: () => undefined },
+      ownAddress: "",
     },
   );
 });
@@ -100,7 +103,7 @@ test("machines of a worker that goes down are named until it returns, and only r
   const vouching = new MachineAvailability(
     { database, onEvent: () => undefined, now, replica: replicaStateOf(CURRENT_REPLICA) },
     liveness,
-    "address",
+    defaultEndpointRules,
   );
   const hosts = (): unknown => machinesOf(database, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];

@@ -12,11 +12,14 @@ import type { ChangedRow } from "@patina/base";
 import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import {
   type Absence,
+  type AddressUse,
   type AgentSeen,
   type AskHost,
+  findAddressUse,
   HostProbes,
   type HostState,
   isAgentReachable,
+  NO_DEAD_WORKERS,
   type NodeAbsence,
   WorkerHealth,
   type WorkersDown,
@@ -37,6 +40,8 @@ export interface LivenessSources {
   readonly routerReports: Pick<RouterReports, "recentlySeenAgents">;
   readonly askHost: AskHost;
   readonly savedDownNodes: SavedDownNodes;
+  /** The gossip address that this agent advertises. */
+  readonly ownAddress: string;
 }
 
 /** The getters of the same names, as of the last refresh. */
@@ -68,6 +73,7 @@ export class WorkerLiveness {
   readonly #daemon: Inputs;
   readonly #routerReports: Pick<RouterReports, "recentlySeenAgents">;
   readonly #savedDownNodes: SavedDownNodes;
+  readonly #ownAddress: string;
   readonly #health: WorkerHealth;
   readonly #probes: HostProbes;
   /**
@@ -85,6 +91,8 @@ export class WorkerLiveness {
   readonly #absentHostsByWorker = new Map<string, string>();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #isolationListeners = new Set<(before: Isolation) => void>();
+  readonly #addressListeners = new Set<(before: AddressUse) => void>();
+  #addressUse = NO_DEAD_WORKERS;
   #isolation = NOT_ISOLATED;
   #isReplaced = false;
   #memberCount = 0;
@@ -92,7 +100,8 @@ export class WorkerLiveness {
   #isStopped = false;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(daemon: Inputs, { routerReports, askHost, savedDownNodes }: LivenessSources) {
+  constructor(daemon: Inputs, { routerReports, askHost, savedDownNodes, ownAddress }: LivenessSources) {
+    this.#ownAddress = ownAddress;
     this.#daemon = daemon;
     this.#routerReports = routerReports;
     this.#savedDownNodes = savedDownNodes;
@@ -167,13 +176,15 @@ export class WorkerLiveness {
 
     // 1. Choose the workers to look at, and gather the facts about their agents.
     const selection = this.#selectAgents();
-    const { agents, isSelfReplaced, memberCount } = gatherAgentFacts(this.#daemon, selection, wallMs);
+    const { agents, isSelfReplaced, memberCount } = gatherAgentFacts(this.#daemon, selection, wallMs, this.#ownAddress);
     this.#isReplaced = isSelfReplaced;
     this.#memberCount = memberCount;
 
     // 2. Decide which workers are down.
     const down = this.#findDownWorkers(agents, monotonicMs);
     const changed = this.#store(selection.workers, agents, down, wallMs);
+    const addressesBefore = this.#addressUse;
+    this.#addressUse = findAddressUse(agents, down, (node) => this.stateOf(node));
 
     // 3. Ask for the evidence that is missing.
     const { hostsToProbe, hostsToRecheck, isAlone, unverifiedSinceMs } = this.#health.reach;
@@ -186,6 +197,8 @@ export class WorkerLiveness {
       this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
+    if (!isDeepStrictEqual(addressesBefore, this.#addressUse))
+      for (const listener of this.#addressListeners) listener(addressesBefore);
     const before = this.#isolation;
     const { cutOffSinceMs, hasRollCall } = this;
     const reachesNoPeer = isAlone && this.#probes.areAllUnanswered;
@@ -262,7 +275,15 @@ export class WorkerLiveness {
     this.#listeners.add(listener);
   }
 
+  onAddressUseChanged(listener: (before: AddressUse) => void): void {
+    this.#addressListeners.add(listener);
+  }
+
   // Queries about any worker or node.
+
+  get addressUse(): AddressUse {
+    return this.#addressUse;
+  }
 
   get down(): WorkersDown {
     return this.#down;

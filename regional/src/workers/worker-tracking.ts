@@ -3,6 +3,7 @@
  * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
  * simulator each create one `WorkerTracking` per agent, and call `tick` every second.
  */
+import type { EndpointRules } from "@patina/endpoints";
 import type { HostAgent, RouterReports } from "../machines/host-agent.ts";
 import { AutoRemoval } from "./auto-removal.ts";
 import { watchOwnHostFindings, watchWorkerFindings } from "./findings.ts";
@@ -16,7 +17,7 @@ import { MachineAvailability } from "../machines/machine-availability.ts";
 import { type LivenessSources, WorkerLiveness } from "../machines/worker-liveness.ts";
 
 export interface WorkerOptions extends LivenessSources {
-  readonly addressColumn: string;
+  readonly rules: EndpointRules;
   readonly routerReports: RouterReports;
 }
 
@@ -31,7 +32,7 @@ export class WorkerTracking {
   readonly #autoRemoval: AutoRemoval;
 
   constructor(daemon: HostAgent, options: WorkerOptions) {
-    const { addressColumn, routerReports } = options;
+    const { rules, routerReports } = options;
     this.workers = new WorkerLiveness(daemon, options);
     daemon.watchReach({
       isInMinority: () => this.workers.cutOffSinceMs !== undefined,
@@ -40,7 +41,7 @@ export class WorkerTracking {
     // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
     // before any endpoint list shows its possibly outdated rows. It never runs before `#unconfirmed` is assigned.
     this.workers.onChanged(() => this.#unconfirmed.refresh());
-    this.availability = new MachineAvailability(daemon, this.workers, addressColumn);
+    this.availability = new MachineAvailability(daemon, this.workers, rules);
     this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.availability);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.availability);
     this.registrars = new OwnRegistrars(daemon, {

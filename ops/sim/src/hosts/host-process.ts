@@ -84,6 +84,7 @@ export class HostProcess implements HostAgent {
   readonly nodeId: string;
   readonly now: () => Now;
   readonly deadAtLastStop: ReadonlySet<string>;
+  readonly addressesAtLastStop: ReadonlyMap<string, string>;
   readonly credentials = {};
   readonly log = QUIET;
   readonly events = { recordDone: async (): Promise<void> => undefined };
@@ -102,6 +103,7 @@ export class HostProcess implements HostAgent {
     this.#options = options;
     [this.nodeId, this.now] = [nodeId, now];
     this.deadAtLastStop = new Set(remembered.flatMap((it) => (it.state === "dead" ? it.nodeId : [])));
+    this.addressesAtLastStop = new Map(remembered.map((it) => [it.nodeId, it.address]));
     const [cluster, newDbId] = [SIM_CLUSTER, () => hexDigits(rng, 16)];
     this.database = new FillingStore({
       path,
@@ -123,7 +125,8 @@ export class HostProcess implements HostAgent {
     this.replica = replicaStateOf(signalsOf({ nodeId, agent: this.agent, database, ...reach }));
     const savedDownNodes = { read: () => disk.silent, save: (nodes: readonly string[]) => void (disk.silent = nodes) };
     this.parts = new WorkerTracking(this, {
-      addressColumn: "address",
+      rules: defaultEndpointRules,
+      ownAddress: address,
       routerReports: witness,
       askHost,
       savedDownNodes,

@@ -31,7 +31,11 @@ const out = named("Out", () =>
       former: z
         .record(z.string(), z.record(z.string(), z.literal(true)))
         .optional()
-        .describe("By worker, the ids of machines that came from a former host of that name."),
+        .describe("By worker, the ids of machines that came from a former host of that name, or are in `reused`."),
+      reused: z
+        .record(z.string(), z.record(z.string(), z.string()))
+        .optional()
+        .describe("By dead worker and machine id, the running worker that has taken over the machine's address."),
       departed: strings().optional().describe("Workers that have been unreachable for over an hour."),
       unconfirmed: z
         .record(z.string(), z.string())

@@ -53,7 +53,15 @@ function excludesWorker(state: AppState | undefined, worker: string): boolean {
 function withWorkerUp(state: AppState, worker: string): AppState {
   const { hosts: downByColumn = {} } = state;
   const stillDown = Object.entries(downByColumn).map(([column, down]) => [column, withoutKey(down, worker)] as const);
-  return { ...state, hosts: Object.fromEntries(stillDown) };
+  const { out } = state;
+  const isReplaced = out?.reused !== undefined && Object.hasOwn(out.reused, worker);
+  return {
+    ...state,
+    hosts: Object.fromEntries(stillDown),
+    ...(isReplaced && {
+      out: { ...out, former: withoutKey(out.former ?? {}, worker), reused: withoutKey(out.reused ?? {}, worker) },
+    }),
+  };
 }
 
 function withWorkerConfirmed(state: AppState, worker: string): AppState {

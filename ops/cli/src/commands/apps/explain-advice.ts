@@ -172,6 +172,11 @@ function remedyFor(fault: MachineFault): NextStep {
       ...CHECK_FLEET,
       advice: "Start or repair the registrar, container engine or scheduler that this command names.",
     };
+  if (cause === "address-reused" && worker !== undefined)
+    return {
+      advice: `Another worker has the address of ${printable(worker)}. Start the app on a running worker, and remove ${printable(worker)} if it is permanently gone.`,
+      command: `patina workers remove ${shellWord(worker)} --region ${region} --dry-run`,
+    };
   if (cause === "failed-check") return { advice: adviceOnFailure(fault) };
   if (cause === "invalid-address") return { advice: "Write each machine's address as HOST or HOST:PORT." };
   return CHECK_FLEET;

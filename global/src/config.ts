@@ -22,7 +22,7 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
         .record(z.string().min(1), z.array(z.url({ protocol: /^https?$/ })).min(1))
         .default({})
         .describe(
-          'Regions that ran standalone before the fleet had routers, each with the URLs of some workers, as in `{ iad = ["https://iad-1.internal:8080"] }`. The router introduces itself to those workers while the region sends no heartbeats, and calls no app absent until the region has published.',
+          'Regions that ran standalone before the fleet had routers, each with the URLs of some workers, as in `{ iad = ["https://iad-1.internal:8080"] }`. The router introduces itself to those workers while the region sends no heartbeats, and calls no app absent until the region has published. The routers take the region\'s local apps once.',
         ),
     })
     .prefault({})

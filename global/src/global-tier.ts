@@ -9,7 +9,7 @@
  * An operator can turn off a feature or some index rows with an emergency "switch".
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
+import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig } from "@patina/placement";
 import { MemoryIndex, type RouterMap } from "@patina/router";
 import { CleanupStack, monotonicMs, systemNow } from "@patina/system";
@@ -23,6 +23,7 @@ import { RouterStateFiles } from "./index/memory-index-files.ts";
 import { recordOwnName } from "./own-name.ts";
 import { RouterDriver } from "./placement/router-driver.ts";
 import { watchRegions } from "./region-watch.ts";
+import { FleetRule } from "./regions/fleet-rule.ts";
 import { introduceToExistingRegions } from "./regions/introductions.ts";
 import { RepairRequests } from "./regions/repair-requests.ts";
 import { buildApi } from "./router-api.ts";
@@ -72,7 +73,9 @@ export class GlobalTier {
     const index = this.#openIndex(daemon, config);
     const publisherAuth = await openPublisherAuth(daemon, config);
     this.#closing.add(() => publisherAuth.close());
-    const components = { ...index, daemon, publisherAuth };
+    const earlierRegions = Object.keys(config.borders.existing_regions);
+    const fleetRule = new FleetRule(daemon, () => earlierRegions.filter((it) => publisherAuth.mayPublish(it)));
+    const components = { ...index, daemon, publisherAuth, fleetRule };
     watchSkippedItems(components);
     const map = indexForLookups(components, handover);
     daemon.access.signOutgoingRequests(); // The links connect to each region as soon as the index has loaded it.
@@ -128,7 +131,7 @@ export class GlobalTier {
 
   /** Starts `routerDriver`, which fetches and caches apps' instances, and `watches`, which streams them to clients. */
   #startLookups(components: Components, config: GlobalConfig, map: () => RouterMap): Lookups {
-    const { daemon, memoryIndex, publisherAuth, files, repairRequests, metrics } = components;
+    const { daemon, memoryIndex, publisherAuth, files, repairRequests, metrics, fleetRule } = components;
     const { keep: keepSeconds, address_column: addressColumn, only, spill: spills } = config.endpoints;
     const endpointRules = { addressColumn, only, spills };
     // The callbacks run only when metrics are scraped, by which time `routerDriver` and `watches` exist.
@@ -139,7 +142,7 @@ export class GlobalTier {
     const routerDriver: RouterDriver = new RouterDriver({
       map,
       switches: () => files.switches,
-      isLocal: (app) => daemon.database.orders.localApps?.has(app) === true,
+      isLocal: (app) => fleetRule.isLocal(app),
       onWrongRow: (wrongRow) => repairRequests.reportWrongRow(wrongRow),
       onUpdate: countAppUpdate,
       metrics,
@@ -155,7 +158,7 @@ export class GlobalTier {
     daemon.onStop(() => watches.close());
     // Tell the cache whenever an app's index rows change, because the app may now run in other regions.
     memoryIndex.follow((changedApp) => router.source.onIndexEntriesChanged(changedApp));
-    onLocalAppsChanged(daemon, () => router.source.onLocalAppsChanged());
+    fleetRule.onChanged(() => router.source.onLocalAppsChanged());
     return { routerDriver, watches };
   }
 }

@@ -21,13 +21,13 @@ import { type Components, isSwitchedOff, type Lookups } from "./router-component
 
 /** Returns the arguments for `daemon.serve`: a context that contains the HTTP routes, and the server's options. */
 export function buildApi(components: Components, { routerDriver, watches }: Lookups) {
-  const { daemon, memoryIndex, publisherAuth, files, indexLoader, metrics } = components;
+  const { daemon, memoryIndex, publisherAuth, files, indexLoader, metrics, fleetRule } = components;
   const shared = { daemon, memoryIndex, publisherAuth };
   const routes = new Hono();
-  addIndexRoutes(routes, { ...shared, metrics });
+  addIndexRoutes(routes, { ...shared, metrics, fleetRule });
   addAuditRoutes(routes, { index: new IndexRows(daemon.database), memoryIndex, indexLoader });
   addRevokedHostsRoute(routes, daemon);
-  addLocalAppsRoutes(routes, daemon);
+  addLocalAppsRoutes(routes, daemon, () => fleetRule.isInheritable);
   addRetireRoute(routes, shared);
   // Add the lookup routes. `routerDriver` fetches an app's instances from its regions, and caches the instances.
   const lookupFastPath = addRouterRoutes(routes, { ...shared, routerDriver, indexLoader });

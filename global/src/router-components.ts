@@ -11,6 +11,7 @@ import type { PublisherAuth } from "./index/publisher-auth.ts";
 import type { IndexLoader } from "./index/index-loader.ts";
 import type { RouterStateFiles } from "./index/memory-index-files.ts";
 import type { RouterDriver } from "./placement/router-driver.ts";
+import type { FleetRule } from "./regions/fleet-rule.ts";
 import type { RepairRequests } from "./regions/repair-requests.ts";
 
 export interface IndexComponents {
@@ -29,6 +30,8 @@ export interface Components extends IndexComponents {
   readonly daemon: Daemon;
   /** Checks that published rows really come from their region. The settings call publishers `borders`. */
   readonly publisherAuth: PublisherAuth;
+  /** Says which apps are local. */
+  readonly fleetRule: FleetRule;
 }
 
 export interface Lookups {

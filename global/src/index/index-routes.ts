@@ -20,6 +20,7 @@ import {
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
+import type { FleetRule } from "../regions/fleet-rule.ts";
 import { IndexRows } from "./index-rows.ts";
 import { validateRows } from "./published-rows.ts";
 import type { PublisherAuth } from "./publisher-auth.ts";
@@ -31,10 +32,11 @@ export interface IndexParts {
   /** Identifies a publisher by its request's signature. In plaintext mode, it returns undefined instead. */
   readonly publisherAuth: PublisherAuth;
   readonly metrics: RouterMetrics;
+  readonly fleetRule: FleetRule;
 }
 
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
-  const { daemon, metrics, publisherAuth } = parts;
+  const { daemon, metrics, publisherAuth, fleetRule } = parts;
   const admission = new Admission(); // Decides whether a request is accepted.
   /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
@@ -77,12 +79,14 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const { high_water: highWater, location, ...rest } = beat;
       // `apis` lists the URLs of the region's agents. An unusable entry is dropped, and the heartbeat still counts.
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
+      await fleetRule.beforeHeartbeat(region, apis[0]);
       const validated = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, validated, sentMs, systemNow().wallMs);
       const written = await writeRows(daemon, [write]);
       // The digest lets the publisher notice that its list of revoked hosts differs from this router's.
       const revoked = revokedDigest(daemon.access.revocations, region);
-      const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
+      // A publisher of 0.7.0 copies the routers' local apps when it sees this flag.
+      const hasLocalApps = fleetRule.hasPatterns && fleetRule.isInheritable;
       return { written, revoked, ...(hasLocalApps && { has_local_apps: true as const }) };
     }),
   );

@@ -12,7 +12,10 @@ import type { Hono } from "hono";
 import { IndexRows } from "./index-rows.ts";
 import { type IndexParts, writeRows } from "./index-routes.ts";
 
-export function addRetireRoute(app: Hono, { daemon, memoryIndex, publisherAuth }: Omit<IndexParts, "metrics">): void {
+export function addRetireRoute(
+  app: Hono,
+  { daemon, memoryIndex, publisherAuth }: Omit<IndexParts, "metrics" | "fleetRule">,
+): void {
   serve(app, API.retireRegion, async (c) => {
     const region = c.req.param("region");
     const index = new IndexRows(daemon.database);

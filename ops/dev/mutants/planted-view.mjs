@@ -17,6 +17,13 @@ export const PLANTED_VIEW = [
     test: "packages/placement/src/caller-scope.test.ts",
   },
   {
+    name: "local apps: the first routers do not take the standalone region's rule",
+    file: "global/src/regions/fleet-rule.ts",
+    from: "await takeLocalApps(daemon, region, patterns, api)",
+    to: "await takeLocalApps(daemon, region, patterns.slice(0, 0), api)",
+    test: "ops/e2e/src/placement/local-apps-growth.proof.test.ts",
+  },
+  {
     name: "local apps: another region's machine keeps a region from failing open",
     file: "packages/endpoints/src/judge.ts",
     from: "keptForTheirRegion(machines, regions, isLocal)",

@@ -46,6 +46,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "regionless-clients": "In the last minute, a client of xDS or the Consul API has asked a router for a local app without naming its region.",
     "quarantined-rows": "A router has quarantined invalid index rows.",
     "unusable-authorities": "A region's CA file in `borders.authorities` is invalid.",
+    "awaited-local-apps": "The routers have not read the local apps of the region that ran standalone.",
     "unusable-switches": "A router's switches file is invalid.",
   },
   "Replication and schemas": {

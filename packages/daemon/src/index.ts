@@ -26,5 +26,12 @@ export { revokedDigest } from "./access/revoked-hosts.ts";
 export { PATINA } from "./events/event-record.ts";
 export { learnRevokedHosts } from "./events/learned-revocations.ts";
 export { recordOutages } from "./events/outage-recorder.ts";
-export { addLocalAppsRoutes, changeLocalApps, localAppsWithChanges, onLocalAppsChanged } from "./local-apps.ts";
+export {
+  addLocalAppsRoutes,
+  awaitLocalApps,
+  hasRoutersLocalApps,
+  localAppsWithChanges,
+  onLocalAppsChanged,
+  takeLocalApps,
+} from "./local-apps.ts";
 export { bindFailure, featureAddresses, listenFailure } from "./config/listen-addresses.ts";

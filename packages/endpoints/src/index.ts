@@ -90,6 +90,7 @@ export {
   WORKER_SOURCES,
 } from "./leases.ts";
 export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.ts";
+export { awaitsRuleOf, isFirstContact, isInheritable } from "./local-apps-transfer.ts";
 export { locateMachines } from "./machine-locations.ts";
 export {
   type ContainerLabel,

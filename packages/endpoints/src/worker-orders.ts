@@ -39,6 +39,8 @@ export interface OrderDetails {
   readonly "auto-remove": number;
   /** A setting of the cluster: the apps that match this pattern are local. */
   readonly [localApp: `local-app/${string}`]: undefined;
+  /** The region is new, and has yet to get the routers' local apps. */
+  readonly "local-apps-awaited": undefined;
   /**
    * The times at which the node took the name over from another host. The order's `atMs` is when it first got the name.
    */

@@ -99,6 +99,8 @@ const ALERTED = {
                            "This router may reject that region's updates, and miss its new apps"],
   "unusable-switches":    ["problem", "cannot read its switches file", "Correct the switches file", "guide/operate/troubleshooting.md#invalid-rows-and-switches",
                            "Traffic is not affected, but changes to that file do not take effect"],
+  "awaited-local-apps":   ["warning", "is waiting for the first region's local apps", "Start that region, or retire it if it is gone", "guide/operate/regions.md#adding-routers",
+                           "Until that region contacts the routers, apps may not fail over between other regions"],
   "open-api":             ["warning", "has an API without access control", "Set api.access", "guide/operate/security.md#who-may-call-the-api",
                            "Traffic is not affected, but anyone who can reach the API can change data"],
   "open-listener":        ["warning", "has a listener without access control", "Set api.access", "guide/operate/security.md#other-listeners",

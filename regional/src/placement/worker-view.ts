@@ -7,7 +7,7 @@
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  */
 import { isUpFor } from "@patina/base";
-import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
+import { type Daemon, hasRoutersLocalApps, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
 import { everySeconds } from "@patina/system";
@@ -185,6 +185,7 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
     spellingsOf: (lower) => names.spellingsOf(lower),
     isCurrent: () => daemon.replica.may("count-as-current"),
     localApps: () => daemon.database.orders.localApps,
+    hasRoutersLocalApps: () => hasRoutersLocalApps(daemon),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),
     hasRollCall: () => liveness.hasRollCall,

@@ -9,8 +9,8 @@ import { type Answer, API } from "@patina/contract";
 import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/publisher";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { PlacementClass } from "../machines/app-reader.ts";
-import type { LocalAppsCopy } from "./local-apps-copy.ts";
 import type { RevokedHosts } from "./revoked-hosts.ts";
+import type { RoutersLocalApps } from "./routers-local-apps.ts";
 import { PUBLISHER } from "../tier.ts";
 
 export interface GlobalClientOptions {
@@ -26,7 +26,7 @@ export interface GlobalClientOptions {
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
   readonly sign: Sign;
   readonly revokedHosts: RevokedHosts;
-  readonly localApps: LocalAppsCopy;
+  readonly localApps: RoutersLocalApps;
   /**
    * Called when a router has accepted a heartbeat. The router checks the signature's time, so this also confirms the
    * agent's clock.
@@ -68,11 +68,12 @@ export class GlobalClient {
     const { region, generation, location = null } = this.#options;
     const body = { generation, high_water: String(highWater), ...beat, location };
     const client = this.#client(to);
-    const { revoked, has_local_apps: hasLocalApps } = await client.call(API.heartbeat, { path: { region }, body });
+    await this.#options.localApps.beforeHeartbeat(client.url);
+    const { revoked } = await client.call(API.heartbeat, { path: { region }, body });
+    this.#options.localApps.onHeartbeatAccepted();
     this.#options.onAccepted();
     // `revoked` is a digest of the router's list of revoked hosts, to compare with this agent's list.
     void this.#options.revokedHosts.exchangeIfDifferent(client.url, revoked);
-    if (hasLocalApps) void this.#options.localApps.copyIfNew(client.url);
   }
 
   /**

@@ -28,7 +28,6 @@ import { Slices, systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.ts";
 import type { PlacementClass } from "../machines/app-reader.ts";
 import { GlobalClient } from "./global-client.ts";
-import { LocalAppsCopy } from "./local-apps-copy.ts";
 import { logReport, unpublishableText } from "./publisher-reports.ts";
 import {
   auditRequest,
@@ -38,6 +37,7 @@ import {
   type RouterRequest,
 } from "./router-requests.ts";
 import { RevokedHosts } from "./revoked-hosts.ts";
+import { RoutersLocalApps } from "./routers-local-apps.ts";
 import { RequestSender } from "./request-sender.ts";
 import { DatabaseView } from "./database-view.ts";
 
@@ -88,7 +88,7 @@ export class PublisherDriver {
       location,
       sign: signer(daemon),
       revokedHosts,
-      localApps: new LocalAppsCopy(daemon),
+      localApps: new RoutersLocalApps(daemon),
       onAccepted,
     });
     const summary = { ...defaultPublisherConfig.summary, holdDownMs };

@@ -184,7 +184,7 @@ export const tierRoutes = declare({
       z.object({
         written: z.int(),
         revoked: z.string().describe("A digest of the revoked hosts."),
-        has_local_apps: z.literal(true).optional().describe("Set if the routers have declared any app local."),
+        has_local_apps: z.literal(true).optional().describe("Set if the routers have local apps for a new region."),
       }),
     ),
   },

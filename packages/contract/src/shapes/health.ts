@@ -36,6 +36,10 @@ export const localApps = named("LocalApps", () =>
     changing: strings()
       .optional()
       .describe("Patterns that have just been added or removed, so that other clusters may not have the change yet."),
+    inheritable: z
+      .boolean()
+      .optional()
+      .describe("At a router: whether a new region may take these patterns as its own."),
   }),
 );
 

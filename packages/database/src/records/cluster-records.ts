@@ -111,8 +111,14 @@ export const ORDER_RECORDS = {
   transfer: { ...inOrdersTable("transfer"), details: nodesCodec, lifetime: "counts for an hour" },
   /** The region's setting for how long a worker may stay away before it is removed. */
   autoRemove: { ...inOrdersTable("auto-remove"), details: secondsCodec, lifetime: "until it is set to `never`" },
-  /** The cluster's setting that the apps with a matching name are local. Routers have this kind of order too. */
+  /**
+   * The cluster's setting that the apps with a matching name are local. Routers have this kind of order too. A cancelled
+   * one for `,CLUSTER`, which is no valid pattern, records that the rule was taken from that cluster. Agents of 0.7.0
+   * count it as a record too, and therefore copy nothing.
+   */
   localApp: { ...inOrdersTable("local-app/<pattern...>"), details: emptyCodec, lifetime: "until it is removed" },
+  /** A new region has contacted the routers, and has yet to get their local apps. */
+  localAppsAwaited: { ...inOrdersTable("local-apps-awaited"), details: emptyCodec, lifetime: "until they arrive" },
   /** The times at which the node took the worker name over from another host. */
   tenure: { ...inOrdersTable("tenure/<node>"), details: timesCodec, lifetime: "for ever" },
   /** How long a host has been away, and how far its automatic removal has progressed. */

@@ -24,6 +24,7 @@ const RELEASED: readonly (readonly [kind: string, key: string, details?: string]
   ["transfer", "transfer", "0a1b"],
   ["autoRemove", "auto-remove", "600"],
   ["localApp", "local-app/*-db", ""],
+  ["localAppsAwaited", "local-apps-awaited", ""],
   ["tenure", "tenure/0a1b", "1700,1800"],
   ["absence", "absence/0a1b", '{"awayMs":7,"isRemoved":true,"droppedIn":2}'],
   ["clearing", "clearing/0a1b", ""],

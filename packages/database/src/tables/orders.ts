@@ -31,16 +31,21 @@ export const ORDERS_TABLE: TableSchema = parseSystemTable(
 export const ORDERS = { table: ORDERS_TABLE.name, rows: rowsTable(ORDERS_TABLE.name) } as const;
 
 const LOCAL_APP_KEY = ORDER_RECORDS.localApp.key;
+const AWAITED = "local-apps-awaited";
+/** Precedes a cluster's name in place of a pattern. */
+const SOURCE = ",";
 
 export function isLocalAppsRow({ table, key: [, kind] }: ChangedRow): boolean {
-  return table === ORDERS.table && LOCAL_APP_KEY.partsIn(String(kind)) !== undefined;
+  return table === ORDERS.table && (kind === AWAITED || LOCAL_APP_KEY.partsIn(String(kind)) !== undefined);
 }
 
 export class WorkerOrders {
-  /** The cluster's local apps. Undefined if it has never had any, in which case a region copies the routers' record. */
+  /** The cluster's local apps. Undefined if it has recorded nothing about them. */
   localApps: LocalApps | undefined;
   /** When each pattern of local apps was last added or removed, by the clock of the agent that did it. */
   localAppsChangedMs: ReadonlyMap<string, number> = new Map();
+  /** The clusters from which this one has taken its local apps. */
+  localAppsSources: ReadonlySet<string> = new Set();
   readonly #read: PreparedStatement;
   readonly #readLocalApps: PreparedStatement;
   readonly #byWorker = new Map<string, Orders>();
@@ -66,7 +71,21 @@ export class WorkerOrders {
     const rows = this.#readLocalApps.all(WHOLE_REGION) as [kind: string, isActive: number | bigint, at: unknown][];
     const active = rows.flatMap(([kind, isActive]) => (isActive ? (LOCAL_APP_KEY.partsIn(kind) ?? []) : []));
     this.localApps = rows.length === 0 ? undefined : new LocalApps(active);
-    this.localAppsChangedMs = new Map(rows.map(([kind, , at]) => [LOCAL_APP_KEY.partsIn(kind)?.[0] ?? "", Number(at)]));
+    const times = rows.map(([kind, , at]) => [LOCAL_APP_KEY.partsIn(kind)?.[0] ?? "", Number(at)] as const);
+    this.localAppsChangedMs = new Map(times.filter(([name]) => !name.startsWith(SOURCE)));
+    this.localAppsSources = new Set(times.flatMap(([name]) => (name.startsWith(SOURCE) ? name.slice(1) : [])));
+  }
+
+  /** Whether the region is new, and has yet to get the routers' local apps. */
+  get areLocalAppsAwaited(): boolean {
+    return this.of(WHOLE_REGION)[AWAITED] !== undefined;
+  }
+
+  /** Returns the writes that record the transfer of a cluster's local apps, and end any wait for it. */
+  buildLocalAppsTransfer(source: string, atMs: number): RowWrite[] {
+    const kinds: OrderKind[] = [`local-app/${SOURCE}${source}`];
+    if (this.areLocalAppsAwaited) kinds.push(AWAITED);
+    return kinds.map((kind) => this.buildCancellation(WHOLE_REGION, kind, atMs));
   }
 
   #put(rows: readonly unknown[]): void {

@@ -22,6 +22,8 @@ export interface OwnRegion {
   spellingsOf(lower: string): Spellings | undefined;
   /** The region's record of local apps. Undefined while the replica has none. */
   localApps?(): LocalApps | undefined;
+  /** False until the region has taken the local apps that it is due to get from the routers. */
+  hasRoutersLocalApps?(): boolean;
   /** False while the replica is stale, or is catching up after a start. */
   isCurrent?(): boolean;
   /** 0 while the replica is current. 5000 means that it may lack the changes of the last five seconds. */

@@ -137,14 +137,13 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * The region's record decides whether an app is local. The routers' word counts too while the replica has no record,
-   * or may lack a change to it, so that a new host or region never sends its first clients to another region's database.
+   * The region's record decides whether an app is local. The routers' word counts too until the region has their rule,
+   * and while the replica may lack a change, so that a new host or region never sends clients to another's database.
    */
   isLocal(app: string, isLocalAtRouters = this.link.mirror.get(app)?.part?.local === true): boolean {
     const { own: replica } = this.#options;
-    const record = replica.localApps?.();
-    if (record?.has(app) === true) return true;
-    return isLocalAtRouters && (record === undefined || replica.isCurrent?.() === false);
+    if (replica.localApps?.()?.has(app) === true) return true;
+    return isLocalAtRouters && (replica.hasRoutersLocalApps?.() !== true || replica.isCurrent?.() === false);
   }
 
   /** Returns the app's state in the local region, from the replica or from `borrowed`. */

@@ -115,8 +115,15 @@ export function withEndpoints(
   const { placement } = known;
   const { endpoints, missing } = callerList(known, selection, viewpoint);
   if (endpoints !== undefined) return { ...placement, endpoints };
-  if (!missing.includes(CALLER_UNKNOWN)) return placement;
-  return { ...placement, result: "unknown", complete: false, missing: [...placement.missing, CALLER_UNKNOWN] };
+  const isCallerUnplaced =
+    isConfined(known, selection) && viewpoint.places?.isPartial === true && typeof selection.near === "string";
+  if (!isCallerUnplaced && !missing.includes(CALLER_UNKNOWN)) return placement;
+  return {
+    ...placement,
+    result: "unknown",
+    complete: false,
+    missing: [...new Set([...placement.missing, ...missing])],
+  };
 }
 
 /**

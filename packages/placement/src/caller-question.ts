@@ -46,11 +46,17 @@ export interface KnownApp {
   readonly expectsNoOtherRegion?: boolean | undefined;
 }
 
+/** The regions that an agent knows, with their locations. */
+export interface KnownRegions extends ReadonlyMap<string, Location | undefined> {
+  /** Set at a worker that has not met a router yet, for which any other name may be a region. */
+  readonly isPartial?: true;
+}
+
 /** What the answering agent knows besides the app. */
 export interface Viewpoint {
   readonly rules: EndpointRules;
   /** The known regions and their locations. If omitted, any region name is assumed to be valid. */
-  readonly places?: ReadonlyMap<string, Location | undefined>;
+  readonly places?: KnownRegions;
   /** The agent's region. Undefined on a router, which belongs to no region. */
   readonly ownRegion?: string | undefined;
 }

@@ -88,6 +88,19 @@ test("an outage of the routers or of another region leaves the worker's own list
   }
 });
 
+test("until a worker has met a router, a name that it cannot place may be another region", () => {
+  const newWorker = { ...WORKER, places: Object.assign(new Map([["iad", undefined]]), { isPartial: true as const }) };
+  for (const missing of [[], [{ region: "(all others)", reason: "down" }]]) {
+    const app = db([region("iad", [PRIMARY])], missing);
+    expect(callerList(app, { near: "fra" }, newWorker)).toMatchObject({ result: "unknown", endpoints: undefined });
+    expect(withEndpoints(app, { near: "fra" }, newWorker)).toMatchObject({ result: "unknown", complete: false });
+    for (const near of [undefined, "iad", { lat: 0, lon: 10 }])
+      expect(idsOf(callerList(app, { near }, newWorker))).toEqual(["iad0"]);
+  }
+  const web = { placement: placementOf("web", [region("iad", [PRIMARY])], [], true) };
+  expect(idsOf(callerList(web, { near: "fra" }, newWorker))).toEqual(["iad0"]);
+});
+
 test("a stale worker does not claim that its region lacks the app", () => {
   const list = callerList(db([FRA], [{ region: "iad", reason: "stale" }]), {}, WORKER);
   expect(list).toMatchObject({ result: "unknown", endpoints: undefined });

@@ -32,7 +32,8 @@ function regionNamedBy(
   { places }: Viewpoint,
 ): string | undefined {
   if (typeof near !== "string") return undefined;
-  return places?.has(near) === true || placement.regions.some(({ region }) => region === near) ? near : undefined;
+  const mayBeRegion = places?.isPartial === true || places?.has(near) === true;
+  return mayBeRegion || placement.regions.some(({ region }) => region === near) ? near : undefined;
 }
 
 /**

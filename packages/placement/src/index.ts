@@ -14,7 +14,7 @@ export type { PlannedRequest, Missing, Plan, ResolveOptions, RouterView, Token }
 export { isMapMissingAppsOf, planResolve } from "./plan.ts";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.ts";
 export { type CallerList, callerList, machineShares, placementResponse, withEndpoints } from "./caller-list.ts";
-export type { KnownApp, EndpointSelection, TooOld, Viewpoint } from "./caller-question.ts";
+export type { KnownApp, KnownRegions, EndpointSelection, TooOld, Viewpoint } from "./caller-question.ts";
 export { regionsInScope } from "./caller-scope.ts";
 export { Publishers } from "./publishers.ts";
 export { type Feature, FEATURES, NOTHING_OFF, whySwitchedOff, type Switches, SWITCHES_MAX } from "./switches.ts";

@@ -172,7 +172,8 @@ export class FollowedFile {
     const now = systemNow();
     const toWallMs = (ms: number): number => Math.max(0, now.wallMs - now.monotonicMs + ms);
     const statements = prepareStatements(db);
-    const locations = [...this.#source.regions].map(([region, location]) => ({ region, location }));
+    const regions = this.#source.hasMetRouter ? [...this.#source.regions] : [];
+    const locations = regions.map(([region, location]) => ({ region, location }));
     db.transaction(() => {
       this.#drainUntil(untilMs, (app) => this.#writeOrRemoveApp(app, statements, toWallMs));
       // Advance the file's time only when all changes are saved, or an unsaved app would look current after a crash.

@@ -147,7 +147,7 @@ const LEARN_REGIONS_EVERY_SECONDS = 5;
 
 /**
  * A worker normally learns the fleet's regions with its first lookup at a router. With local apps, it needs them before
- * an outage of the routers, or it would take `near=fra` for an unknown name, and answer with its own region's machines.
+ * an outage of the routers, or it could not tell whether the name in `near=` is a region, and would answer `unknown`.
  */
 function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: WorkerSource, file: FollowedFile): void {
   let hasLearned = false;
@@ -155,7 +155,7 @@ function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: Worke
     const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
     if (hasLearned || !hasLocalApps || routers.urlsInOrderFor(daemon.nodeId).length === 0) return;
     source.link.fetchOrPing(undefined, ({ api }) => {
-      hasLearned = api !== undefined;
+      hasLearned = api !== undefined && source.hasMetRouter;
       if (hasLearned) file.saveRegions();
     });
   };

@@ -64,8 +64,10 @@ describe("a standalone fleet that grows to three regions", () => {
   }
 
   test("a local database stays local from one region to three, with the routers down at each step", async () => {
+    await untilAll([overApi(iad, "db/endpoints?near=us-east-1")], "iad-1");
     router = await fleet.install("global");
     await fleet.renew();
+    await untilAll([overApi(iad, "db/endpoints?near=fra"), overApi(iad, "db/placement?near=fra")], UNKNOWN);
     await untilAll([overApi(iad, "db/endpoints")], "iad-1");
     fra = await addRegion("fra");
     await add(fra, "early");

@@ -8,7 +8,7 @@
  * When any of them reports a change, the view is notified, and calls `compose` for a new snapshot of the app.
  */
 import type { EndpointRules } from "@patina/endpoints";
-import type { Location, PlacedRegion } from "@patina/placement";
+import type { KnownRegions, Location, PlacedRegion } from "@patina/placement";
 import type { AppChangeKind, SnapshotData, DetailLevel, ViewSource } from "../app-snapshot.ts";
 import type { ViewConfig } from "../config.ts";
 import type { Link } from "../link/link.ts";
@@ -48,7 +48,9 @@ export class WorkerSource implements ViewSource {
   readonly rules: EndpointRules;
   /** The columns that endpoints need. Routers send only these, unless a client wants whole rows. */
   readonly columns: Columns;
-  regions: ReadonlyMap<string, Location | undefined>;
+  /** Undefined until a router has listed the regions. */
+  #regionsFromRouter: KnownRegions | undefined;
+  readonly #onlyOwnRegion: Readonly<Record<"whole" | "partial", KnownRegions>>;
 
   constructor(options: WorkerSourceOptions) {
     const { handover, ...lasting } = options;
@@ -56,7 +58,8 @@ export class WorkerSource implements ViewSource {
     this.#options = lasting;
     this.rules = options.rules;
     this.columns = columnsOf(options.rules);
-    this.regions = new Map([[replica.name, undefined]]);
+    const whole = new Map([[replica.name, undefined]]);
+    this.#onlyOwnRegion = { whole, partial: Object.assign(new Map(whole), { isPartial: true as const }) };
     this.link = createFleetLink(lasting, this.columns, (places) => this.setRegions(places));
     this.borrowed = new BorrowedRegion({ ...lasting, handover });
     this.#outage = new OwnOutage(replica, this.borrowed, lasting);
@@ -159,13 +162,24 @@ export class WorkerSource implements ViewSource {
     return this.#outage.labels(hearsRouter, here);
   }
 
+  /** In a standalone fleet, no other name can be a region. */
+  get regions(): KnownRegions {
+    const isStandalone = this.#options.own.isStandalone?.() === true;
+    return this.#regionsFromRouter ?? this.#onlyOwnRegion[isStandalone ? "whole" : "partial"];
+  }
+
+  get hasMetRouter(): boolean {
+    return this.#regionsFromRouter !== undefined;
+  }
+
   /** Stores a router's list of the fleet's regions and their locations. */
   setRegions(places: readonly KnownPlace[]): void {
     const regions = new Map<string, Location | undefined>([[this.#options.own.name, undefined]]);
     for (const { region, location } of places) regions.set(region, location);
     // An empty list comes from a router that is still loading, and must not make the worker forget the known regions.
-    if (places.length === 0 || JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
-    this.regions = regions;
+    if (places.length === 0) return;
+    if (this.hasMetRouter && JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
+    this.#regionsFromRouter = regions;
     this.#notifyAll();
   }
 

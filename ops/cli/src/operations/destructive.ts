@@ -4,8 +4,10 @@
  * then counts down so that the operator can cancel, unless `--yes` is given. A command with `needsYes` is stricter:
  * without `--yes`, it stops after the plan.
  *
- * A question instead of the countdown would hang a script that happens to have a terminal.
+ * A question instead of the countdown would hang a script that happens to have a terminal. `askOnTerminal` is
+ * therefore only for a command that is normally harmless, and has found that it would cut off clients.
  */
+import { createInterface } from "node:readline/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
@@ -16,6 +18,7 @@ import { type OperationFlags, withAuditLogging } from "./operation.ts";
 import { targetFleetLine } from "./target-fleet.ts";
 
 const COUNTDOWN_SECONDS = 10;
+const ANSWER_WITHIN_MS = 60_000;
 
 // What Ctrl-C prints (through `setInterruptMessage`) before and after the command has begun to carry out its plan.
 const UNCHANGED = "Nothing was changed.";
@@ -89,6 +92,20 @@ export async function confirmOrReportDryRun(flags: DestructiveFlags, plan: reado
 
 export function isOnTerminal(): boolean {
   return process.stdin.isTTY && process.stderr.isTTY;
+}
+
+/** Throws `bad-request` unless the operator agrees. Without a terminal, it asks nothing. */
+export async function askOnTerminal(question: string): Promise<void> {
+  if (!isOnTerminal()) return;
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
+  // Ctrl-C and Ctrl-D reject the promise too.
+  const answer = await terminal.question(`${question} [y/N] `, { signal }).catch(() => "");
+  terminal.close();
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new AppError("bad-request", "the change was not confirmed", {
+      hint: `${UNCHANGED} --yes skips the question.`,
+    });
 }
 
 /** `skippedBy` is the flag that skips the countdown, such as `--yes`. */

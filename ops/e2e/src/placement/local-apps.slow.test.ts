@@ -1,11 +1,13 @@
 /** An operator declares `db` local. The tests follow one fleet, and depend on each other's changes. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { connect } from "@patina/client";
 import { API } from "@patina/contract";
-import { type CommandResult, DNS_DOMAIN, Fleet, type Host, runCommand, until } from "@patina/testkit";
+import { type CommandResult, DNS_DOMAIN, Fleet, type Host, PATINA, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { portOn, sampleDuring, untilAll, wrongIn, wrongNow } from "../testing/failover-lists.ts";
 import { findingsAt } from "../testing/failover-site.ts";
@@ -123,6 +125,30 @@ test("another region's spelling of a local app hides no region's own from the DN
     await untilAll(lookups, host.name);
     expect(await wrongNow(lookups, host.name)).toEqual([]);
   }
+});
+
+test("the command names the apps that a region would lose, and a dry run changes nothing", async () => {
+  await put(fra, "wiki");
+  const { stdout, stderr } = await fleet.patina("apps", "local", "add", "w*", "--dry-run", "-o", "json");
+  expect(stderr).toContain("clients in iad will get no endpoints for wiki,");
+  expect(JSON.parse(stdout)).toMatchObject({ cut_off: [{ region: "iad", apps: ["wiki"] }] });
+  expect(await patternsAt(iad)).toEqual(["*-cache", "db"]);
+});
+
+test("on a terminal, the command asks before it cuts a region off", needs("script"), async () => {
+  const answer = async (typed: string): Promise<unknown> => {
+    const command = `exec ${process.execPath} ${PATINA} apps local add wiki`;
+    const terminal = spawn("script", ["-qec", command, "/dev/null"], { env: { ...process.env, ...fleet.env } });
+    const closed = once(terminal, "close");
+    let shown = "";
+    terminal.stdout.setEncoding("utf8").on("data", (text: string) => (shown += text));
+    await until("the command asks", () => shown.includes("[y/N]"));
+    terminal.stdin.write(typed);
+    return [(await closed)[0] === 0, (await patternsAt(iad)).includes("wiki")];
+  };
+  for (const refusal of ["\r", "\u0003"]) expect(await answer(refusal)).toEqual([false, false]);
+  expect(await answer("y\r")).toEqual([true, true]);
+  await fleet.patina("apps", "local", "remove", "wiki");
 });
 
 test("bad patterns change nothing", async () => {

@@ -33,7 +33,7 @@ export function findAddressUse(
   stateOf: (node: string) => HostState,
 ): AddressUse {
   const mayFailOpen = (worker: string): boolean => down.has(worker) && down.get(worker)?.exclusion === undefined;
-  if (!down.keys().some(mayFailOpen)) return NO_DEAD_WORKERS;
+  if (![...down.keys()].some(mayFailOpen)) return NO_DEAD_WORKERS;
   const hosts = agents.flatMap((agent) => {
     const { worker } = agent;
     if (worker === undefined) return [];
@@ -53,12 +53,12 @@ export function findAddressUse(
   const workerAt = new Map<string | undefined, string>();
   for (const { worker, host, gossip, isRunning } of hosts) {
     if (!isRunning || host === undefined || mayFailOpen(worker)) continue;
-    running.getOrInsert(host, []).push(worker);
+    running.set(host, [...(running.get(host) ?? []), worker]);
     workerAt.set(gossip, worker);
   }
   const dead = new Map<string, DeadHost[]>();
   for (const { worker, host, gossip, isDead } of hosts)
-    if (isDead) dead.getOrInsert(worker, []).push({ host, successor: workerAt.get(gossip) });
+    if (isDead) dead.set(worker, [...(dead.get(worker) ?? []), { host, successor: workerAt.get(gossip) }]);
   return { dead, running };
 }
 

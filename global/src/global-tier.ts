@@ -23,7 +23,7 @@ import { RouterStateFiles } from "./index/memory-index-files.ts";
 import { recordOwnName } from "./own-name.ts";
 import { RouterDriver } from "./placement/router-driver.ts";
 import { watchRegions } from "./region-watch.ts";
-import { FleetRule } from "./regions/fleet-rule.ts";
+import { FleetRule } from "./index/fleet-rule.ts";
 import { introduceToExistingRegions } from "./regions/introductions.ts";
 import { RepairRequests } from "./regions/repair-requests.ts";
 import { buildApi } from "./router-api.ts";

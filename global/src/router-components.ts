@@ -11,7 +11,7 @@ import type { PublisherAuth } from "./index/publisher-auth.ts";
 import type { IndexLoader } from "./index/index-loader.ts";
 import type { RouterStateFiles } from "./index/memory-index-files.ts";
 import type { RouterDriver } from "./placement/router-driver.ts";
-import type { FleetRule } from "./regions/fleet-rule.ts";
+import type { FleetRule } from "./index/fleet-rule.ts";
 import type { RepairRequests } from "./regions/repair-requests.ts";
 
 export interface IndexComponents {

@@ -20,7 +20,7 @@ import {
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
-import type { FleetRule } from "../regions/fleet-rule.ts";
+import type { FleetRule } from "./fleet-rule.ts";
 import { IndexRows } from "./index-rows.ts";
 import { validateRows } from "./published-rows.ts";
 import type { PublisherAuth } from "./publisher-auth.ts";

@@ -18,7 +18,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "local apps: the first routers do not take the standalone region's rule",
-    file: "global/src/regions/fleet-rule.ts",
+    file: "global/src/index/fleet-rule.ts",
     from: "await takeLocalApps(daemon, region, patterns, api)",
     to: "await takeLocalApps(daemon, region, patterns.slice(0, 0), api)",
     test: "ops/e2e/src/placement/local-apps-growth.proof.test.ts",

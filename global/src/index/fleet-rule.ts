@@ -8,7 +8,7 @@ import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Daemon, onLocalAppsChanged, takeLocalApps } from "@patina/daemon";
 import { awaitsRuleOf } from "@patina/endpoints";
-import { IndexRows } from "../index/index-rows.ts";
+import { IndexRows } from "./index-rows.ts";
 
 const ASK_TIMEOUT_MS = 5000;
 /** A running region needs a few seconds to learn of its first routers. */

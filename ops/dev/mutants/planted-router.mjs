@@ -34,6 +34,13 @@ export const PLANTED_ROUTER = [
     test: "packages/endpoints/src/judge.test.ts",
   },
   {
+    name: "an app fails open to an address that another worker has taken over",
+    file: "packages/endpoints/src/address-use.ts",
+    from: "successor: workerAt.get(gossip)",
+    to: "successor: undefined",
+    test: "regional/src/machines/reused-addresses.test.ts",
+  },
+  {
     name: "a drained machine is the last resort",
     file: "packages/endpoints/src/judge.ts",
     from: 'started.filter(({ reason }) => canFailOpen(reason) || reason === "region-lost")',
@@ -42,9 +49,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "isUncertain && this.#getsBenefitOfDoubt(",
-    to: "isUncertain && nowMs < 0 && this.#getsBenefitOfDoubt(",
+    file: "packages/endpoints/src/host-verdict.ts",
+    from: "mayBeRunning && getsBenefitOfDoubt(",
+    to: "mayBeRunning && host.nowMs < 0 && getsBenefitOfDoubt(",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {

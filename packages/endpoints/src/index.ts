@@ -5,6 +5,7 @@
  */
 export { absenceOf, AbsenceTracker, type AbsentHost, areAllRemoved, areAutoRemoved } from "./absences.ts";
 export { type Address, formatAddress, isIpv4, isIpv6, isNetwork, parseAddress } from "./address.ts";
+export { type AddressUse, findAddressUse, newOwnerOfAddress, NO_DEAD_WORKERS } from "./address-use.ts";
 export {
   type AppHealth,
   AppTrouble,
@@ -30,7 +31,14 @@ export {
   NONE_CHANGED,
   startedStateOf,
 } from "./endpoint-changes.ts";
-export { defaultEndpointRules, type EndpointRules, machineIdOf, readColumn } from "./endpoint-rules.ts";
+export {
+  addressOf,
+  defaultEndpointRules,
+  type EndpointRules,
+  isStartedRow,
+  machineIdOf,
+  readColumn,
+} from "./endpoint-rules.ts";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.ts";
 export {
   changeBetween,
@@ -82,6 +90,7 @@ export {
   WORKER_SOURCES,
 } from "./leases.ts";
 export { CALLER_UNKNOWN, LOCAL_PATTERN, LOCAL_PATTERNS_MAX, LocalApps } from "./local-apps.ts";
+export { awaitsRuleOf, isFirstContact, isInheritable } from "./local-apps-transfer.ts";
 export { locateMachines } from "./machine-locations.ts";
 export {
   type ContainerLabel,

@@ -7,7 +7,7 @@
  *                     └──────► watchFeed ───────────────────► clients that watch an app in this region
  */
 import { isUpFor } from "@patina/base";
-import { type Daemon, onLocalAppsChanged } from "@patina/daemon";
+import { type Daemon, hasRoutersLocalApps, onLocalAppsChanged } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
 import { everySeconds } from "@patina/system";
@@ -147,7 +147,7 @@ const LEARN_REGIONS_EVERY_SECONDS = 5;
 
 /**
  * A worker normally learns the fleet's regions with its first lookup at a router. With local apps, it needs them before
- * an outage of the routers, or it would take `near=fra` for an unknown name, and answer with its own region's machines.
+ * an outage of the routers, or it could not tell whether the name in `near=` is a region, and would answer `unknown`.
  */
 function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: WorkerSource, file: FollowedFile): void {
   let hasLearned = false;
@@ -155,7 +155,7 @@ function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: Worke
     const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
     if (hasLearned || !hasLocalApps || routers.urlsInOrderFor(daemon.nodeId).length === 0) return;
     source.link.fetchOrPing(undefined, ({ api }) => {
-      hasLearned = api !== undefined;
+      hasLearned = api !== undefined && source.hasMetRouter;
       if (hasLearned) file.saveRegions();
     });
   };
@@ -185,6 +185,7 @@ function ownRegion({ daemon, appReader, liveness, routers }: WorkerViewOptions, 
     spellingsOf: (lower) => names.spellingsOf(lower),
     isCurrent: () => daemon.replica.may("count-as-current"),
     localApps: () => daemon.database.orders.localApps,
+    hasRoutersLocalApps: () => hasRoutersLocalApps(daemon),
     staleMs: () => staleMsOf(daemon),
     catchUpMs: () => catchUpLagMs(daemon),
     isFrozen: () => daemon.replica.is("unwritable"),

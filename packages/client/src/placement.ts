@@ -118,7 +118,7 @@ interface Out {
   readonly suspected?: readonly string[];
   /** Workers that are avoided because an agent without a majority cannot reach them. Their traffic stays in the region. */
   readonly unreached?: readonly string[];
-  /** The failed check of each stopped machine, by machine id. */
+  /** The failed check of each stopped machine, by machine id. It has the cause, but not the check's output. */
   readonly checks?: Readonly<Record<string, string>>;
 }
 

@@ -50,7 +50,6 @@ export function exampleAmong(machines: readonly ListedMachine[], before?: Exampl
     if (example?.status === "failing") break;
     if (categoryOf(machine) !== "failing") continue;
     const { id, worker, row } = machine;
-    // A check's output is too long for a headline.
     const { status, cause } = writtenStatusOf(row) ?? statusOf(machine);
     if (status === "stopped" || status === example?.status) continue;
     const name = containerOf(row)?.name ?? shortened(id);

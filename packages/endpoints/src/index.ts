@@ -49,6 +49,13 @@ export {
   type PastMachines,
 } from "./history.ts";
 export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.ts";
+export {
+  failuresWithOutputs,
+  gistOfOutput,
+  withOutputsSetApart,
+  withoutOutput,
+  withoutOutputs,
+} from "./check-outputs.ts";
 export { hasUnconfirmed } from "./demotion.ts";
 export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.ts";
 export { demotedRows, type ListedMachine, listMachines } from "./judge.ts";

@@ -27,8 +27,10 @@ export interface RegistrarState {
 }
 
 export interface RegistrarReport {
-  /** Why each failing machine was stopped, by row id. */
+  /** Why each failing machine was stopped, by row id. A registrar appends the check's output, and 0.7.0 stored it. */
   readonly failing: Readonly<Record<string, string>>;
+  /** In a stored report, the whole text of each failure that has an output. */
+  readonly outputs?: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
   /**
    * When an agent found that a Kubernetes registrar had stopped renewing, in Unix ms.

@@ -53,7 +53,7 @@ export interface OutOfService {
    * traffic moves only within the region.
    */
   readonly unreached?: readonly string[];
-  /** By id, the failed check for which a registrar has stopped a machine. */
+  /** By id, the failed check for which a registrar has stopped a machine. Lookups never have the check's output. */
   readonly checks?: Readonly<Record<string, string>>;
 }
 
@@ -135,8 +135,8 @@ export function isMerelyUnreached(
 }
 
 /**
- * The output of the failed check for which a registrar has stopped this machine. A region reports only a limited number
- * of outputs. The remaining machines are recognised by a tag in their rows, and get a generic text.
+ * The text of the failed check for which a registrar has stopped this machine. A region reports only a limited number
+ * of these. The remaining machines are recognised by a tag in their rows, and get a generic text.
  */
 export function failedCheckOutput(id: string, out: OutOfService | undefined, row: MachineRow): string | undefined {
   if (out?.checks !== undefined && Object.hasOwn(out.checks, id)) return out.checks[id];

@@ -6,7 +6,7 @@
  * The registrar also holds a lease at the host's agent. If the registrar dies, the lease expires, and the rows count as
  * unhealthy. Each renewal carries a report of failing checks and other problems.
  */
-import { describingMeta, FAILING_TAG, formatAddress, type MachineStatus } from "@patina/endpoints";
+import { describingMeta, FAILING_TAG, formatAddress, type MachineStatus, withoutOutput } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
 import { appliesTo, type HealthChecks, type WatchedCheck } from "./checks/health.ts";
 import { type Lease, leaseReportOf, shortLine } from "./lease.ts";
@@ -124,7 +124,7 @@ export class RowSync {
     return { app, state: verdict.state, address, tags: toCell(tags), meta: toCell(meta) };
   }
 
-  /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
+  /** Returns the reason why each failing row is stopped, by row id, and logs each new cause without the output. */
   #recordFailures(judged: readonly JudgedService[]): Map<string, string> {
     const { rows, say } = this.#options;
     const before = this.#failureReasons;
@@ -134,7 +134,7 @@ export class RowSync {
       if (reason === undefined) continue;
       // A check's output can differ with each probe. Keep the first output of each cause, so the report stays stable.
       this.#failureReasons.set(id, keepReasonIfSameCause(before.get(id), reason));
-      if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
+      if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(withoutOutput(reasonText(reason)))}`);
     }
     return new Map([...this.#failureReasons].map(([id, reason]) => [id, reasonText(reason)]));
   }

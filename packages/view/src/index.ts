@@ -27,7 +27,7 @@ export type {
   RegionPart,
   WireReply,
 } from "./wire/messages.ts";
-export { type Columns, columnsOf, hasColumns } from "./wire/parts.ts";
+export { type Columns, columnsOf, hasColumns, withoutCheckOutputs } from "./wire/parts.ts";
 export { applyPatch, patchOf } from "./wire/patch.ts";
 export { connectLocally } from "./link/local-channel.ts";
 export { regionAgeFunction, withAddedAge } from "./sources/ages.ts";

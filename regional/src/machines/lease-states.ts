@@ -12,6 +12,7 @@ import {
   parseRegistrarReport,
   rowPrefix,
   prefixesWithoutLiveLease,
+  withoutOutput,
 } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.ts";
 import type { WorkerLiveness } from "./worker-liveness.ts";
@@ -20,7 +21,7 @@ import type { WorkerLiveness } from "./worker-liveness.ts";
 interface LeaseSummary {
   readonly expiredPrefixes: readonly string[];
   readonly validPrefixes: readonly string[];
-  /** The output of each failing health check, by machine id. */
+  /** The cause of each failure without the check's output, by machine id. */
   readonly failing: ReadonlyMap<string, string>;
 }
 
@@ -73,10 +74,11 @@ export class LeaseStates {
     const cached = this.#leaseSummaries.get(worker);
     if (cached !== undefined) return cached;
     const leases = this.leasesOf(worker);
+    const failures = leases.flatMap(({ report }) => Object.entries(parseRegistrarReport(report).failing));
     const summary = {
       expiredPrefixes: leases.filter((it) => it.isLapsed).map((it) => rowPrefix(worker, it.source)),
       validPrefixes: leases.filter((it) => !it.isLapsed).map((it) => rowPrefix(worker, it.source)),
-      failing: new Map(leases.flatMap(({ report }) => Object.entries(parseRegistrarReport(report).failing))),
+      failing: new Map(failures.map(([id, text]) => [id, withoutOutput(text)])), // Stored by 0.7.0 with outputs.
     };
     if (this.#leaseSummaries.size >= WORKERS_KEPT_MAX) this.#leaseSummaries.clear();
     this.#leaseSummaries.set(worker, summary);

@@ -4,7 +4,7 @@ import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { requestAny } from "@patina/view-io";
 import type { Placement } from "@patina/placement";
-import type { WorkerSource } from "@patina/view";
+import { withoutCheckOutputs, type WorkerSource } from "@patina/view";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 
 /** This is longer than a router needs to query its regions. */
@@ -29,7 +29,7 @@ export async function askRouters(
   const reasons: string[] = [];
   const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
     const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS, cluster: GLOBAL_CLUSTER });
-    return router.call(API.getPlacement, { path: { app }, query: parameters, signal });
+    return withoutCheckOutputs(await router.call(API.getPlacement, { path: { app }, query: parameters, signal }));
   };
   // Decides whether an error is specific to one router, so that the next router is worth trying.
   const isOfOneAgent = (thrown: unknown): boolean => {

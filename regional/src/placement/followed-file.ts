@@ -11,7 +11,7 @@ import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { Database } from "@patina/sqlite";
 import { monotonicMs, systemNow } from "@patina/system";
-import type { FleetPart, View, WorkerSource } from "@patina/view";
+import { type FleetPart, type View, withoutCheckOutputs, type WorkerSource } from "@patina/view";
 import {
   CREATE_TABLES,
   expireApps,
@@ -111,7 +111,7 @@ export class FollowedFile {
     for (const { app, part, arrivedMs, staleSinceMs } of this.#tables.read(db)) {
       const hasAllColumns = part.short !== true;
       source.link.subscribe(app, hasAllColumns, {
-        part,
+        part: withoutCheckOutputs(part), // Stored by 0.7.0 with outputs.
         atMs: toMonotonic(arrivedMs),
         staleSinceMs: toMonotonic(staleSinceMs),
       });

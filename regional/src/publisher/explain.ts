@@ -26,6 +26,7 @@ import {
 } from "@patina/endpoints";
 import type { PublisherDriver } from "./publisher-driver.ts";
 import type { AppReader } from "../machines/app-reader.ts";
+import { withCheckOutputs } from "../machines/check-outputs.ts";
 import { machinesOf } from "../machines/machines.ts";
 import type { MachineAvailability } from "../machines/machine-availability.ts";
 
@@ -58,7 +59,7 @@ export function explainApp(
 
   // Read the app's machine rows, and find the unhealthy machines, which get no traffic.
   const { machines: rows, leftOut, ...details } = machinesOf(database, availability, app, { limit: EXAMINED_MAX });
-  const regionalState = { ...details, region, instances: rows };
+  const regionalState = withCheckOutputs({ ...details, region, instances: rows }, availability, endpointRules);
   // A machine is "unconfirmed", and counts as unhealthy, if this agent may lack the latest writes of its worker.
   const unconfirmed = demotedRows(regionalState, endpointRules);
   const machinesByRow = new Map(listMachines([regionalState], endpointRules).map((it) => [it.row, it]));

@@ -11,6 +11,7 @@ import {
   isSchedulerLease,
   LEASE_NAME_CHARS_MAX,
   type RegistrarReport,
+  withOutputsSetApart,
   WORKER_SOURCES,
 } from "@patina/endpoints";
 import type { Context, Hono } from "hono";
@@ -28,7 +29,7 @@ export function addLeaseRoutes(
     const source = sourceOf(c, self);
     const report = await bodyOf(c, API.renewRegistrar);
     if (isSchedulerLease(source)) assertValidSchedulerLease(self, report);
-    await registrars.renew(source, report);
+    await registrars.renew(source, withOutputsSetApart(report));
     return { worker: self, generation };
   });
   serve(app, API.forgetRegistrar, async (c) => {

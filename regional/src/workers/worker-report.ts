@@ -9,6 +9,7 @@ import type { Daemon } from "@patina/daemon";
 import { containerOf, type EndpointRules, machineIdOf, healthOfRow, statusOfRow } from "@patina/endpoints";
 import { reportedIn } from "@patina/health";
 import type { Hono } from "hono";
+import { withCheckOutputs } from "../machines/check-outputs.ts";
 import { workerColumns } from "../machines/machines.ts";
 import type { WorkerLiveness } from "../machines/worker-liveness.ts";
 import type { WorkerTracking } from "./worker-tracking.ts";
@@ -107,7 +108,11 @@ function machinesOf(
   const instances = found.map(({ row }) => row);
   const unavailable = workers.availability.reasonsToAvoid(instances, workerColumns(database));
   // The type requires a region's name, but `healthOfRow` does not read it.
-  const healthContext = { region: "", instances, ...unavailable };
+  const healthContext = withCheckOutputs(
+    { region: "", instances, ...unavailable },
+    workers.availability,
+    endpointRules,
+  );
   const machines = found.map(({ app, row }) => {
     const address = row[endpointRules.addressColumn];
     const standing = healthOfRow(healthContext, row, endpointRules) ?? "idle";

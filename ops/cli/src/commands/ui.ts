@@ -20,7 +20,7 @@ import { note } from "../output.ts";
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
 /** Only the dashboard's paths are forwarded, because the user's credential may allow more than the dashboard needs. */
-const DASHBOARD_PATHS = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
+const DASHBOARD_PATHS = /^\/(ui|v1\/(overview|apps|explain|regions|timeline))(\/|$)/;
 const FORWARDED_HEADERS = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {

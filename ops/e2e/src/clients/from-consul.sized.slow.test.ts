@@ -143,7 +143,7 @@ test("services keep their tags, weights, meta, checks and maintenance", needs("c
   await admin("agent/service/register", { ID: "db/1", Name: "db", Address: "127.0.0.22", Port: 81 });
   await expectRows(WEB, DB);
   const script = { Name: "disk", ServiceID: "db/1", Args: ["sh", "-c", "echo full; exit 2"], Interval: "1s" };
-  await expectLogged(/db\/1: check disk fails: full/, async () => admin("agent/check/register", script));
+  await expectLogged(/db\/1: check disk fails$/m, async () => admin("agent/check/register", script));
   await expectRows(WEB, FAILING_DB);
   await admin("agent/check/deregister/disk");
   await admin("agent/service/maintenance/web?enable=true");

@@ -63,6 +63,18 @@ describe("in a browser", needs("chromium"), () => {
     await expect.poll(shown).toEqual(["shop-25", "shop-26", "shop-27"]);
   });
 
+  test("a failing machine is shown with its check's output, which lookups do not have", async () => {
+    const [worker, id] = [fleet.client("iad-1"), "iad-1/file/pay"];
+    const sql =
+      "INSERT INTO machines (id, app, state, role, worker) VALUES (?, 'pay', 'stopped', '10.0.0.4:80', 'iad-1')";
+    await worker.transact([[sql, [id]]]);
+    const body = { failing: { [id]: "check disk fails: the disk is full" }, problems: [] };
+    await worker.call(API.renewRegistrar, { path: { source: "file" }, body });
+    const page = await open("apps/pay");
+    await expect.poll(async () => page.innerText(".machines"), SOON).toContain("check disk fails: the disk is full");
+    expect(await fleet.client("global-1").text("/v1/apps/pay/placement")).toContain('"check disk fails"');
+  });
+
   test("a local app shows its machines and endpoints, although the router does not know the viewer's region", async () => {
     await fleet.client("iad-1").transact([[INSERT, ["db-1", "db", "created", "10.0.0.3:80"]]]);
     await fleet.patina("apps", "local", "add", "db");

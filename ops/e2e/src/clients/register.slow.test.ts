@@ -20,6 +20,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.ts";
 import { listenToLeases, type SentLease } from "../testing/leases.ts";
 import { startQuietFleet } from "../testing/fleets.ts";
+import { newToken } from "../testing/listeners.ts";
+import {
+  expectHiddenAt,
+  expectHiddenAtRegistrar,
+  explanationAt,
+  plantSecret,
+  withXds,
+} from "../testing/planted-output.ts";
 import { checkpointOf } from "../testing/undoing.ts";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
@@ -31,7 +39,7 @@ let command: string[];
 let ip: string;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 1, iad: 1 }, { "consul.anonymous": "read" });
+  fleet = await startQuietFleet({ global: 1, iad: 1 }, (host) => ({ "consul.anonymous": "read", ...withXds(host) }));
   ({ ip } = fleet.host("iad-1"));
   command = ["register", "--agent", `unix:${fleet.host("iad-1").socket}`, "--state", fleet.dir];
   await fleet.client("iad-1").transact(["INSERT INTO machines (id, app, worker) VALUES ('by-hand', 'mine', 'iad-1')"]);
@@ -157,7 +165,7 @@ test("a service in a file follows its check, and outlasts a mistake in the file"
   expect(output()).not.toMatch(/stopped|removed/);
   status = 500;
   await expectRows("billing", `stopped ${ip}:${port} ["v2","patina.failing"]`);
-  await expect.poll(output, SOON).toMatch(/billing: check service:billing fails: HTTP GET \S+healthz: 500/);
+  await expect.poll(output, SOON).toMatch(/billing: check service:billing fails: status 500$/m);
   rmSync(join(dir, "billing.toml"));
   await expectRows("billing", "");
   await expectRows("db", `started ${ip}:${port}`);
@@ -187,7 +195,7 @@ test("Consul's client registers, finds itself, and stays registered over kill -9
   await register(...args);
   expect(await consul.agent.check.list()).toMatchObject({
     "service:api-1": { Status: "passing" },
-    disk: { Status: "critical", Output: "full" },
+    disk: { Status: "critical", Output: "(output hidden)" },
   });
   await expectRows("api", `stopped ${ip}:81 ${FAILING}`);
   await consul.agent.check.deregister("disk");
@@ -319,6 +327,16 @@ test("it writes in batches, and vouches after the stale rows and before the othe
   expect(await run(150, "first")).toMatch(/^(L+)w(L*)w(L*)$/);
   expect(await run(120, "second")).toMatch(/^w(L+)w(L*)w(L*)$/);
   await client.transact(["DELETE FROM machines WHERE app = 'many'"]);
+});
+
+test("a failing check's output needs `read`, and reaches no lookup or log in any region", async () => {
+  const other = await fleet.add("fra");
+  const [planted, inOther] = await Promise.all([plantSecret(fleet.host("iad-1"), "till"), plantSecret(other, "safe")]);
+  for (const host of fleet.hosts())
+    await expectHiddenAt(host, await newToken(fleet, host.cluster, "--right", "discover"), planted);
+  for (const registrar of [planted, inOther]) await expectHiddenAtRegistrar(registrar, planted);
+  expect(await explanationAt(fleet.host("global-1"), "till")).toContain(planted.secret);
+  expect(await fleet.client("iad-1").text("/v1/overview/workers/iad-1")).toContain(planted.secret);
 });
 
 test("a worker without a listener for Consul's clients answers the registrar's very first read", async () => {

@@ -4,6 +4,14 @@ import { persistentOpenMoves, moveMachine } from "@patina/operator";
 import { buildRelease, DEFAULT_APP, type Host, LAST_RELEASE, needsRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.ts";
+import { newToken } from "../testing/listeners.ts";
+import {
+  expectHiddenAt,
+  expectHiddenAtRegistrar,
+  explanationAt,
+  plantSecret,
+  withXds,
+} from "../testing/planted-output.ts";
 
 test(
   "every interface that a host has is right, whether its routers and regions run the last release or today's",
@@ -126,5 +134,40 @@ test(
     await router.upgrade();
     await fleet.machines.spread(DEFAULT_APP, 1, peers);
     await untilBothList(3);
+  },
+);
+
+test(
+  "a check's output stays hidden, although the last release has stored, relayed or cached it",
+  { ...needsRelease(LAST_RELEASE), timeout: 600_000 },
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
+    const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 }, withXds);
+    onTestFinished(async () => fleet.stop());
+    const router = await fleet.add("global", { release });
+    const [oldIad, newIad] = [await fleet.add("iad", { release }), await fleet.add("iad")];
+    const [oldFra, newFra] = [await fleet.add("fra", { release }), await fleet.add("fra")];
+    const tokens = new Map<string, string>();
+    for (const cluster of ["global", "iad", "fra"])
+      tokens.set(cluster, await newToken(fleet, cluster, "--right", "discover"));
+    const tokenFor = ({ cluster }: Host): string => must(tokens.get(cluster), "a token");
+    const [byOld, byNew] = [await plantSecret(oldIad, "till"), await plantSecret(newFra, "safe")];
+
+    for (const host of fleet.hosts()) await expectHiddenAt(host, tokenFor(host), byNew);
+    for (const host of [newIad, newFra]) await expectHiddenAt(host, tokenFor(host), byOld);
+    await expectHiddenAtRegistrar(byNew, byOld);
+    expect(await explanationAt(newIad, "till")).toContain(byOld.secret);
+
+    // The old worker saves the app with its output, and has nothing else to serve after its upgrade.
+    const cachedAtOldFra = async (): Promise<string> => oldFra.client.text("/v1/apps/till/placement");
+    await expect.poll(cachedAtOldFra, { timeout: 45_000 }).toContain(byOld.secret);
+    await router.stop();
+    await oldFra.upgrade();
+    await expectHiddenAt(oldFra, tokenFor(oldFra), byOld);
+
+    await newIad.stop();
+    await router.upgrade();
+    await expectHiddenAt(router, tokenFor(router), byOld);
+    expect(await explanationAt(router, "till")).toContain(byOld.secret);
   },
 );

@@ -22,14 +22,14 @@ export const SCHEDULED: Settings = { "checkpoint.schedule": undefined };
 /** As secure as the default fleet. It has no machines, takes checkpoints only on request, and withdraws apps sooner. */
 export async function startQuietFleet(
   hosts: Readonly<Record<string, number>>,
-  more: Settings = {},
+  more: Settings | ((host: Host) => Settings) = {},
   options: FleetOptions = {},
 ): Promise<Fleet> {
-  const settings = ({ role }: Host): Settings => ({
+  const settings = (host: Host): Settings => ({
     "checkpoint.schedule": "off",
     "query.readers": 1,
-    ...(role === "regional" ? { "summary.hold_down_ms": HOLD_DOWN_MS } : {}),
-    ...more,
+    ...(host.role === "regional" ? { "summary.hold_down_ms": HOLD_DOWN_MS } : {}),
+    ...(typeof more === "function" ? more(host) : more),
   });
   return Fleet.start({ hosts, machines: 0, settings, ...options });
 }

@@ -47,7 +47,10 @@ const out = named("Out", () =>
         .describe(
           "Workers that are avoided because an agent without a majority cannot reach them. Their traffic stays in the region.",
         ),
-      checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
+      checks: z
+        .record(z.string(), z.string())
+        .optional()
+        .describe("By id, the failed check of a stopped machine, without the check's output."),
     })
     .describe("Why machines get no traffic. `endpoints` takes it into account."),
 );

@@ -21,6 +21,7 @@ import {
   REASON_TEXTS,
   tagsOf,
   weightOf,
+  withoutOutput,
 } from "@patina/endpoints";
 
 /**
@@ -148,6 +149,16 @@ function serviceStatus({ isStarted, isUsed, reason }: Instance): "passing" | "wa
 function outputOf({ host, port, region, row }: Instance): string {
   const meta = (hash32(JSON.stringify(metaOf(row))) >>> 0).toString(16);
   return `${formatAddress(host, port)} in ${region}, meta ${meta}`;
+}
+
+/** Matches the JSON of a service check's `Output`, and captures the text of `outputOf` and the failure after it. */
+const FAILED_CHECK_JSON = /("Output": ?"\S* in \S+, meta [\da-f]+: )((?:[^"\\]|\\.)*)"/g;
+
+/** Removes the outputs of health checks from a response of another agent. */
+export function withoutOutputsInChecks(json: string): string {
+  return json.replaceAll(FAILED_CHECK_JSON, (_match, start: string, failure: string) => {
+    return start + JSON.stringify(withoutOutput(JSON.parse(`"${failure}"`) as string)).slice(1);
+  });
 }
 
 /** Strips the prefix that `patina register` adds, so that a service sees the id under which it registered itself. */

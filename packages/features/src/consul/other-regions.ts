@@ -6,6 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import type { RelayedAnswer } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
+import { withoutOutputsInChecks } from "./documents.ts";
 import { datacenterIn } from "./query.ts";
 
 /** Timeouts after which the client gets status 500. A blocking query may take ten minutes plus a sixteenth. */
@@ -38,7 +39,7 @@ export async function forwardToRoutersIfNeeded(
       signal,
       timeoutMs,
     });
-    if (pathname !== DATACENTERS) return answer;
+    if (pathname !== DATACENTERS) return { ...answer, body: withoutOutputsInChecks(answer.body) };
     // Clients assume that the first datacenter in the list is their own.
     return { ...answer, body: JSON.stringify([...new Set([ownRegion, ...(JSON.parse(answer.body) as string[])])]) };
   } catch (thrown) {

@@ -7,6 +7,7 @@
  * The work is done only on request; it writes nothing to the index, and subscribes to no app.
  */
 import type { API, GivenAnswer } from "@patina/contract";
+import { withoutOutput } from "@patina/endpoints";
 import {
   type AppPlace,
   appStateOf,
@@ -84,7 +85,9 @@ export class FleetApps {
     const apps = names.slice(0, limit).map((app) => {
       const regions = this.#regionsWithCauses(app, counted.causes).map((place) => {
         const { machines, example } = counted.impaired.get(place.region)?.get(app) ?? {};
-        return { ...place, machines, example };
+        // This list needs only `discover`, and a region of 0.7.0 quotes a check's output if its table has no `meta`.
+        const cause = example?.cause && withoutOutput(example.cause);
+        return { ...place, machines, example: example && { ...example, ...(cause && { cause }) } };
       });
       const emptied = counted.emptied?.get(app);
       // An emptied app has just lost its last endpoint. It counts as not running, even if the index still lists it as

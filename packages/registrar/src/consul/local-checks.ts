@@ -3,8 +3,12 @@
  * `/v1/agent/` routes. As in Consul, maintenance mode appears as an extra critical check. Containers are not included.
  */
 import { checkOf } from "@patina/consul-protocol";
+import { gistOfOutput } from "@patina/endpoints";
 import type { HealthChecks } from "../checks/health.ts";
 import { type DiscoveredService, WHOLE_WORKER } from "../listing.ts";
+
+/** Replaces a check's output, because this listener asks for no credential. */
+const HIDDEN_OUTPUT = "(output hidden)";
 
 export type ListedCheck = ReturnType<typeof checkOf>;
 
@@ -22,7 +26,8 @@ export function localChecks(health: HealthChecks, node: string): ListedCheck[] {
       const listed = checkOf(node, check.id, result.status, services.get(serviceId));
       // A check of the node itself has `WHOLE_WORKER` in place of a service id.
       const Name = check.name || (serviceId === WHOLE_WORKER ? check.id : listed.Name);
-      return { ...listed, Name, Notes: check.notes, Output: result.output, Type: check.kind };
+      const Output = result.output && (gistOfOutput(result.output) ?? HIDDEN_OUTPUT);
+      return { ...listed, Name, Notes: check.notes, Output, Type: check.kind };
     });
   const maintenanceChecks = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
     // This is the reason for maintenance mode, or undefined if the mode is off.

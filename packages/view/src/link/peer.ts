@@ -5,7 +5,18 @@
  */
 import { messageOf } from "@patina/base";
 import type { LinkConfig } from "../config.ts";
-import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question, WireReply } from "../wire/messages.ts";
+import type {
+  AgentStatus,
+  AnyPart,
+  AppReply,
+  Channel,
+  Connect,
+  LinkReply,
+  LinkRequest,
+  Question,
+  WireReply,
+} from "../wire/messages.ts";
+import { withoutCheckOutputs } from "../wire/parts.ts";
 import { Receiver } from "./receiver.ts";
 
 export interface PeerEvents<Part> {
@@ -120,6 +131,7 @@ export class Peer<Part> {
     let reply: LinkReply<Part> | undefined;
     try {
       reply = receiver.reassemble(message);
+      reply &&= withoutOutputsIn(reply);
     } catch (thrown) {
       return events.onClosed(this, `it sent an invalid reply: ${messageOf(thrown)}`);
     }
@@ -187,4 +199,14 @@ export class Peer<Part> {
     this.isLoading = false;
     this.#sentMsByRequest.clear();
   }
+}
+
+/** Every state from another agent passes through here, so no cache, lookup or subscriber gets a check's output. */
+function withoutOutputsIn<Part>(reply: LinkReply<Part>): LinkReply<Part> {
+  const cleaned = (it: AppReply<Part>): AppReply<Part> => {
+    const part = it.part && (withoutCheckOutputs(it.part as unknown as AnyPart) as Part);
+    return part === undefined || part === it.part ? it : { ...it, part };
+  };
+  if ("app" in reply) return cleaned(reply);
+  return "answered" in reply && reply.apps !== undefined ? { ...reply, apps: reply.apps.map(cleaned) } : reply;
 }

@@ -11,8 +11,9 @@ import {
   type MachineRow,
   type Moves,
   type RegionMachines,
+  withoutOutputs,
 } from "@patina/endpoints";
-import type { AnyPart } from "./messages.ts";
+import type { AnyPart, FleetPart, RegionPart } from "./messages.ts";
 
 /** Column names in lower case. */
 export type Columns = ReadonlySet<string>;
@@ -33,6 +34,13 @@ export function machineCount(part: AnyPart): number {
 /** Whether the part states an age. Ages grow, so such a part is accurate only at the moment when it was read. */
 export function hasAge(part: AnyPart): boolean {
   return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
+}
+
+/** Removes the outputs of health checks from a part or a placement. Returns the same object if it has none. */
+export function withoutCheckOutputs<T extends RegionPart | Pick<FleetPart, "regions">>(part: T): T {
+  if (!("regions" in part)) return withoutOutputs(part as T & RegionPart);
+  const regions = part.regions.map(withoutOutputs);
+  return regions.every((it, at) => it === part.regions[at]) ? part : { ...part, regions };
 }
 
 /** Reduces a row to `columns`, which makes it "short". Changes to the other columns then need not be sent. */

@@ -75,3 +75,24 @@ export function machinesIn(placed: Region, rules = defaultEndpointRules): Machin
       : { ...identity, tone: "warn", word: `last seen ${status}` };
   });
 }
+
+interface RegionExplanation {
+  readonly region: string;
+  readonly descriptions?: readonly { readonly id: string; readonly status: string; readonly cause?: string }[];
+}
+/** A standalone worker explains its own region, and a router explains every region. */
+export type Explanation =
+  | RegionExplanation
+  | { readonly regions: readonly { readonly says: RegionExplanation | null }[] };
+
+/** Adds each failing check's output. The explanation is older than the machines, so it counts only where they agree. */
+export function withOutputs(machines: readonly Machine[], explanation: Explanation | undefined): readonly Machine[] {
+  if (explanation === undefined) return machines;
+  const regions = "regions" in explanation ? explanation.regions.map(({ says }) => says) : [explanation];
+  return machines.map((machine) => {
+    if (machine.why === undefined) return machine;
+    const descriptions = regions.find((it) => it?.region === machine.region)?.descriptions;
+    const { status, cause } = descriptions?.find(({ id }) => id === machine.id) ?? {};
+    return status === machine.word && cause !== undefined ? { ...machine, why: cause } : machine;
+  });
+}

@@ -1,7 +1,8 @@
 /**
  * The dashboard's view of one app. It shows a headline with the app's health, its machines, a card for each of its
- * regions, its traffic split and its history. The machines come from `/placement`, and the health verdict from
- * `/v1/overview/apps`. Each card also says where its data came from and how old it is.
+ * regions, its traffic split and its history. The machines come from `/placement`, the health verdict from
+ * `/v1/overview/apps`, and the outputs of failing checks from `/v1/explain`. Each card also says where its data came from
+ * and how old it is.
  */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -9,12 +10,15 @@ import type { AppHealthPage, FleetOverview } from "../../overview-documents.ts";
 import { AppHeadline } from "./app-headline.tsx";
 import { AppHistory } from "./app-history.tsx";
 import { MachineTable } from "./app-machine-table.tsx";
-import { machinesIn, type PlacementAnswer } from "./app-machines.ts";
+import { type Explanation, machinesIn, type PlacementAnswer, withOutputs } from "./app-machines.ts";
 import { RegionCard } from "./app-region-card.tsx";
 import { AppShares, useShares } from "./app-shares.tsx";
 import { type Polled, usePolled } from "./data.ts";
 import { Waiting } from "./parts.tsx";
 import { TONE_ORDER } from "./tones.ts";
+
+/** An explanation asks every region, so it is fetched less often than the placement. */
+const EXPLAIN_EVERY_MS = 5000;
 
 /** A router gives a local app's endpoints only to a request that names their regions, so that takes a second request. */
 function usePlacement(app: string, fleet: FleetOverview): Polled<PlacementAnswer> {
@@ -36,10 +40,15 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   const [chosenCaller, chooseCaller] = useState<string>();
   const caller = chosenCaller ?? regions[0]?.region;
   const { data: shares } = useShares(app, caller);
+  const hasFailedCheck = regions.some(({ out }) => out?.checks !== undefined);
+  const explainPath = hasFailedCheck ? `/v1/explain/${encodeURIComponent(app)}` : undefined;
+  const explanation = usePolled<Explanation>(explainPath, EXPLAIN_EVERY_MS);
   if (polled.data === undefined) return <Waiting {...polled} />;
   const hasSeveralRegions = regions.length > 1;
   const machines = regions
-    .flatMap((it) => machinesIn(it, fleet.endpointRules))
+    .flatMap((it) =>
+      withOutputs(machinesIn(it, fleet.endpointRules), explanation.isCurrent ? explanation.data : undefined),
+    )
     .sort(
       (a, b) =>
         TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone) ||

@@ -3,6 +3,7 @@
  * `findingOf` builds a finding from the defaults of its kind (see `kinds.ts`) and the details of the case. For example,
  * the kind `silent-agent` and the agent `iad-2` give the title "iad-2 in iad does not answer".
  */
+import { printable } from "@patina/base";
 import { adviceOf } from "./advice.ts";
 import { GLOBAL } from "./facts.ts";
 import { kindOf, type Severity } from "./kinds.ts";
@@ -47,7 +48,7 @@ export function findingOf(name: string, cluster: string, { agent, ...overrides }
   const agentCount = overrides.count ?? 1;
   const isAboutOneAgent = agent !== undefined && agentCount === 1;
   const clusterLabel = cluster === GLOBAL ? "The global tier" : cluster;
-  return {
+  return onOneLine({
     name,
     severity,
     cluster,
@@ -59,7 +60,13 @@ export function findingOf(name: string, cluster: string, { agent, ...overrides }
     ...overrides,
     ...extractRunbook(overrides),
     effects: [],
-  };
+  });
+}
+
+/** A finding quotes errors and names from outside, whose line breaks could imitate further findings. */
+function onOneLine(finding: Finding): Finding {
+  const texts = (["title", "detail", "text", "impact", "remedy"] as const).map((key) => [key, printable(finding[key])]);
+  return { ...finding, ...Object.fromEntries(texts) };
 }
 
 /**

@@ -30,6 +30,11 @@ test("a healthy fleet has no finding, however long an idle region's checkpoint m
   expect(judgeFleet({ clusters, hurt: { down: NONE, degraded: NONE, uncounted: [] } })).toEqual([]);
 });
 
+test("a reported error cannot add a line to a finding", () => {
+  const [finding] = judgeFleet({ clusters: [asked("iad", [saying("a", "silent-seeds", "no\nwarning  run this")])] });
+  expect(finding).toMatchObject({ text: "iad a: no\\nwarning  run this", detail: "no\\nwarning  run this" });
+});
+
 test("a lost region is one finding, with its agents and the routers' reports as its effects", () => {
   const routers = ["r1", "r2"].map((name) => saying(name, "lost-region", "this router counts syd as lost"));
   const findings = judgeFleet({ clusters: [asked("syd", ["a", "b", "c"].map(silent)), asked("global", routers)] });

@@ -54,9 +54,19 @@ export async function parseText(text: string, format: Format, thread: HclThread)
 async function parseHcl(text: string, thread: HclThread): Promise<Parsed> {
   // The thread returns either the document as JSON, or the text of an error.
   const answer = String(await thread.ask(text));
-  if (!answer.startsWith("{")) throw new Error(`it is not HCL: ${answer.replace(/^unable to parse \w+: /, "")}`);
+  if (!answer.startsWith("{")) throw new Error(hclMistake(answer));
   const problems: string[] = [];
   return { document: withoutBlocks(JSON.parse(answer), problems), problems };
+}
+
+/** The parser's reasons that cannot quote the file. Its other messages do, so they are reduced to their position. */
+const HCL_REASON = /^(?:(?:literal|heredoc|comment) not terminated|illegal [a-z ]+|object expected closing RBRACE)/;
+
+function hclMistake(error: string): string {
+  const [, line, column, message = ""] = /^unable to parse \w+: (?:At )?(\d+):(\d+): (.*)/.exec(error) ?? [];
+  if (line === undefined) return "it is not HCL, or has a number that is out of range";
+  const reason = HCL_REASON.exec(message)?.[0] ?? "check the quotes, commas and brackets";
+  return `it is not HCL: At ${line}:${column}: ${reason}`;
 }
 
 /** Replaces each list of blocks with one object, except for those in `LISTS`. Repeated keys are added to `problems`. */

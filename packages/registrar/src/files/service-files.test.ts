@@ -103,6 +103,16 @@ test.each([
   expect([problems, services.length]).toEqual([[expect.stringContaining(problem)], count]);
 });
 
+test("an error in HCL gives its position, and never quotes the file", async () => {
+  const { problems } = await listWith({
+    "a.hcl": "\ntoken = SECRET",
+    "b.hcl": 'a = "b"\n"SECRET"',
+    "c.hcl": "token = 77777777777777777777777",
+  });
+  expect(problems).toEqual(["At 2:9", "At 2:9", "out of range"].map((it) => expect.stringContaining(it)));
+  expect(problems.join()).not.toMatch(/SECRET|7777777/);
+});
+
 test("the watch reports the deletion of a file that only the registrar's own look has seen", async () => {
   const files = new ServiceFiles(dir, { dir: state, worker: "w" }, false, HCL_PROGRAM);
   const stop = new AbortController();

@@ -226,9 +226,13 @@ describe("in a browser", needs("chromium"), () => {
     await page.click("header >> text=Timeline");
     await expectTitle(/What changed/);
     expect((await fetch(`${origin}/v1/overview`)).status).toBe(401);
+    // A cookie would go to every port of this address.
+    expect([await page.context().cookies(), page.url()]).toEqual([[], `${origin}/ui/timeline`]);
+    const headers = { "patina-ui-key": address.searchParams.get("key") ?? "" };
     expect([
-      (await page.request.get(`${origin}/v1/tokens`)).status(),
-      (await page.request.delete(`${origin}/v1/regions/syd`)).status(),
-    ]).toEqual([404, 404]);
+      (await page.request.get(`${origin}/v1/overview/fleet`, { headers })).status(),
+      (await page.request.get(`${origin}/v1/tokens`, { headers })).status(),
+      (await page.request.delete(`${origin}/v1/regions/syd`, { headers })).status(),
+    ]).toEqual([200, 404, 404]);
   });
 });

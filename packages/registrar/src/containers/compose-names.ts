@@ -7,7 +7,7 @@ import { messageOf } from "@patina/base";
 import { type MachineRow, metaOf } from "@patina/endpoints";
 import type { DiscoveredService } from "../listing.ts";
 import type { ContainerSettings } from "./container.ts";
-import type { Labels } from "./labels.ts";
+import { JOB_LABEL, type Labels } from "./labels.ts";
 
 const COMPOSE_SERVICE = "com.docker.compose.service";
 const COMPOSE_PROJECT = "com.docker.compose.project";
@@ -28,6 +28,14 @@ export function isUnlabelled(labels: Labels): boolean {
 /** Compose also writes its service label into the images that it builds, but sets these labels only on containers. */
 export function isStartedByCompose(labels: Labels): boolean {
   return ["config-hash", "container-number", "oneoff"].some((key) => `com.docker.compose.${key}` in labels);
+}
+
+/**
+ * Whether the container does a task of Compose, and has a service's labels without serving it. Compose gives a job the
+ * same labels as a replica, so only the engine's label tells them apart.
+ */
+export function isComposeTask(labels: Labels): boolean {
+  return labels["com.docker.compose.oneoff"] === "True" || "com.docker.compose.hook" in labels || JOB_LABEL in labels;
 }
 
 /** The metadata that records a main service's project, unless a label or `--compose-names` confirms the app's name. */

@@ -8,6 +8,8 @@ import { type Container, UNIT_LABEL } from "./container.ts";
 
 export type Labels = Readonly<Record<string, string | undefined>>;
 
+/** Docker sets this label on each container that it starts for a job. */
+export const JOB_LABEL = "com.docker.job.id";
 const PATINA_LABEL = /^patina\.(app|port|network|check|tags|weight|ignore|meta\..+)$/;
 const CHECK_KEYS = "HTTPS?|HTTPS?_METHOD|TCP|GRPC|GRPC_USE_TLS|TLS_SKIP_VERIFY|INTERVAL|TIMEOUT|INITIAL_STATUS";
 const REGISTRATOR_SETTING = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
@@ -28,7 +30,9 @@ export function labelsOf({ Config }: Container): Labels {
 /** Drops the labels and variables that no service is made from. Other variables may contain secrets. */
 export function withOwnSettings(config: Container["Config"]): Container["Config"] {
   const isUsed = (name: string): boolean => /^(patina\.|SERVICE_|traefik\.|com\.docker\.compose\.)/.test(name);
-  const labels = Object.entries(config.Labels ?? {}).filter(([name]) => isUsed(name) || name === UNIT_LABEL);
+  const labels = Object.entries(config.Labels ?? {}).filter(
+    ([name]) => isUsed(name) || name === UNIT_LABEL || name === JOB_LABEL,
+  );
   const variables = (config.Env ?? []).filter((text) => REGISTRATOR_SETTING.test(text.split("=")[0] ?? ""));
   const { Image = "", ExposedPorts = null, StopSignal = "", StopTimeout = null } = config;
   return { Image, ExposedPorts, StopSignal, StopTimeout, Labels: Object.fromEntries(labels), Env: variables };

@@ -3,6 +3,7 @@ import { formatAddress } from "@patina/endpoints";
 import { expect, test } from "vitest";
 import { sharedNameWarnings } from "./compose-names.ts";
 import type { Container, ContainerSettings } from "./container.ts";
+import { withOwnSettings } from "./labels.ts";
 import { isDraining, signalNumber } from "./runs.ts";
 import { servicesOf } from "./services.ts";
 
@@ -59,6 +60,17 @@ test("a job without a published port is reported only if no other container serv
   expectFound([job, server], ["web -", "web w:1"]);
   expectFound([job, { ...server, State: { Status: "exited" } }], ["web -", "web w:1"], ["has no address"]);
   expectFound([container(APP, ["127.0.0.1:2:80"]), server], ["web -", "web w:1"], ["only on loopback"]);
+});
+
+test.each([
+  { "com.docker.compose.oneoff": "True" },
+  { "com.docker.compose.hook": "pre_start" },
+  { "com.docker.job.id": "7" },
+])("a container with %j gets no traffic, even with its service's labels and port", (label) => {
+  const replica = container({ ...DB, ...APP, "com.docker.compose.container-number": "1" }, [":1:80"]);
+  const Config = { Labels: { ...replica.Config.Labels, ...label } };
+  const runningAndSaved = [Config, withOwnSettings(Config)].map((it) => ({ ...replica, Config: it }));
+  expectFound([...runningAndSaved, replica], ["web w:1"]);
 });
 
 test("a Compose service without an address is reported only if it has a label", () => {

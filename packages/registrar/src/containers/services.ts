@@ -16,7 +16,7 @@ import {
 } from "./container.ts";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.ts";
 import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.ts";
-import { isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.ts";
+import { isComposeTask, isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.ts";
 import { type ContainerContext, type NamedService, nameServices } from "./service-names.ts";
 
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
@@ -69,15 +69,11 @@ export function appsWithPort(container: Container, all: readonly Container[], se
   }
 }
 
-/**
- * Skips ignored containers, and the one-off containers of `compose run`, which have a service's labels but do not serve
- * it.
- */
 function isIgnored({ labels, say }: ContainerContext): boolean {
   const value = labels["patina.ignore"] ?? "";
   if (isOn(value) && !/^(true|yes|on|1)$/i.test(value))
     say(`is left out by patina.ignore=${value}: write true or false`);
-  return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
+  return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || isComposeTask(labels);
 }
 
 /** Gives a named service its address, tags, metadata, checks and state. Throws if a label is invalid. */

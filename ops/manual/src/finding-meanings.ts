@@ -15,6 +15,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "silent-registrar": "A registrar has written rows, but is not renewing its lease on them. It is down, or cannot read its source.",
     "expired-lease": "Your scheduler's lease has expired, and still covers some rows.",
     "registrar-problems": "A registrar cannot read its source, or cannot use a service file, a key or a label.",
+    "misnamed-local-apps": "A pattern of local apps matches a Compose service, such as `db`, but not its app, such as `shop-db`.",
     "unfinished-moves": "A move between regions was interrupted.",
     "oversized-apps": "An app exceeds the size limits, so lookups return incomplete results.",
     "unpublishable-apps": "Some apps cannot be published, because their names are invalid.",

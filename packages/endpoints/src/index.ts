@@ -56,6 +56,7 @@ export {
   withoutOutput,
   withoutOutputs,
 } from "./check-outputs.ts";
+export { appsMissedBy, COMPOSE_SERVICE_KEY, type MissedApp } from "./compose-services.ts";
 export { hasUnconfirmed } from "./demotion.ts";
 export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.ts";
 export { demotedRows, type ListedMachine, listMachines } from "./judge.ts";

@@ -44,6 +44,7 @@ export { findingsForPeople, judgeFleet } from "./judge.ts";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.ts";
 export { localAppFindings, localAppsCommand } from "./local-app-findings.ts";
 export { isAtLeast, isSupported, OLDEST_SUPPORTED, runsOldRelease } from "./releases.ts";
+export { missedAppsText } from "./missed-apps.ts";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.ts";
 export { routerHostsAmong } from "./router-placement.ts";
 export { trafficOfHost, type WorkerTraffic } from "./traffic.ts";

@@ -118,6 +118,8 @@ const ALERTED = {
                            "The registrar's machines may lose their traffic"],
   "registrar-problems":   ["warning", "has a registrar that reports errors", "Correct the source or the service definitions that the registrar names", "guide/use/register.md",
                            "The affected services may be missing or outdated"],
+  "misnamed-local-apps":  ["problem", "has a Compose service that its local pattern misses", "Declare the app local under its full name, which begins with its project", "guide/use/register.md#compose",
+                           "The app's clients can be sent to another region's machines"],
   "failing-apps":         ["warning", "has apps without a healthy machine", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
   "removed-worker":       ["problem", "is still running after being removed", "Stop the host, or bring it back with `patina workers resume NAME CLUSTER`", "guide/operate/hosts.md#removing-a-host", WORKER],
   "renamed-worker":       ["problem", "has machines under its previous name", "Register those machines again", "guide/operate/hosts.md#reusing-a-workers-name", MACHINES],

@@ -5,6 +5,7 @@
  */
 import type { HostAgent, RouterReports } from "../machines/host-agent.ts";
 import { AutoRemoval } from "./auto-removal.ts";
+import { watchComposeFinding } from "./compose-finding.ts";
 import { watchOwnHostFindings, watchWorkerFindings } from "./findings.ts";
 import { watchLeaseFindings } from "./lease-findings.ts";
 import { LifeCycle } from "./life-cycle.ts";
@@ -60,6 +61,7 @@ export class WorkerTracking {
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
     watchOwnHostFindings(daemon, this.availability, this.ownName, this.#ownRemoval);
     watchLeaseFindings(daemon, this.workers, this.availability, this.lifeCycle, this.registrars.sourceReads);
+    watchComposeFinding(daemon);
     watchWorkerFindings(daemon, this.workers, this.availability, this.lifeCycle);
   }
 

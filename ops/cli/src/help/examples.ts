@@ -42,7 +42,7 @@ patina apps local list
 patina apps local add db '*-cache'
 patina apps local remove db
 patina apps withdraw --region iad
-patina register --docker
+patina register --docker --compose-names project
 patina register --services /etc/patina/services
 patina register --from-consul
 patina register --kubernetes east --namespace shop --agent https://iad-1.internal:8080

@@ -4,7 +4,7 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
-import { type MachineRow, metaOf } from "@patina/endpoints";
+import { COMPOSE_SERVICE_KEY, type MachineRow, metaOf } from "@patina/endpoints";
 import type { DiscoveredService } from "../listing.ts";
 import type { ContainerSettings } from "./container.ts";
 import { JOB_LABEL, type Labels } from "./labels.ts";
@@ -38,11 +38,15 @@ export function isComposeTask(labels: Labels): boolean {
   return labels["com.docker.compose.oneoff"] === "True" || "com.docker.compose.hook" in labels || JOB_LABEL in labels;
 }
 
-/** The metadata that records a main service's project, unless a label or `--compose-names` confirms the app's name. */
-export function projectMeta(labels: Labels, { composeNames }: ContainerSettings): Record<string, string> {
-  const project = labels[COMPOSE_PROJECT];
-  const isConfirmed = (composeNames ?? labels["patina.app"] ?? labels["SERVICE_NAME"]) !== undefined;
-  return isConfirmed || project === undefined ? {} : { [PROJECT_KEY]: project };
+/**
+ * The metadata that records where a main service's name comes from, unless the user has confirmed that it may be shared.
+ * Even a prefixed name can clash, as the service `db` of `shop-eu` does with the service `eu-db` of `shop`.
+ */
+export function composeMeta(labels: Labels, { composeNames }: ContainerSettings): Record<string, string> {
+  const [project, service] = [labels[COMPOSE_PROJECT], labels[COMPOSE_SERVICE]];
+  const isConfirmed = composeNames === "service" || (labels["patina.app"] ?? labels["SERVICE_NAME"]) !== undefined;
+  if (isConfirmed || !project || !service) return {};
+  return { [PROJECT_KEY]: project, ...(composeNames === "project" && { [COMPOSE_SERVICE_KEY]: service }) };
 }
 
 /** Reads the started rows of these apps on the region's other workers. */

@@ -1,5 +1,5 @@
 /** Containers get the right name and address, or a message. */
-import { formatAddress } from "@patina/endpoints";
+import { appsMissedBy, formatAddress, LocalApps } from "@patina/endpoints";
 import { expect, test } from "vitest";
 import { sharedNameWarnings } from "./compose-names.ts";
 import type { Container, ContainerSettings } from "./container.ts";
@@ -53,6 +53,36 @@ test("Compose projects that share a name in the region are reported until a sett
   expect(await warnings([shop, blog], [blog], { ...USUAL, composeNames: "service" })).toBe("");
   expectFound([shop, blog], ["db w:1", "db w:2"]);
   expectFound([shop, blog], ["shop-db w:1", "blog-db w:2"], [], { composeNames: "project" });
+});
+
+const PREFIXED = { ...USUAL, composeNames: "project" } as const;
+
+function composed(project: string, service: string, port: number, more = {}): Container {
+  const names = { "com.docker.compose.project": project, "com.docker.compose.service": service };
+  return container({ ...DB, ...names, ...more }, [`:${port}:80`], { Id: `${project}-${service}` });
+}
+
+test("a prefixed name does not depend on other containers, and a clash of two is reported", async () => {
+  const [shop, blog] = [composed("shop", "db", 1), composed("blog", "db", 2)];
+  expectFound(shop, ["shop-db w:1"], [], PREFIXED);
+  expectFound([blog, shop], ["blog-db w:2", "shop-db w:1"], [], PREFIXED);
+  const warnings = async (...all: Container[]) =>
+    sharedNameWarnings(servicesOf(all, PREFIXED).services, async () => []);
+  expect(await warnings(shop, blog)).toEqual([]);
+  expect(await warnings(composed("shop-eu", "db", 1), composed("shop", "eu-db", 2))).toEqual([
+    expect.stringContaining("projects shop, shop-eu share the app shop-eu-db"),
+  ]);
+});
+
+test("a local pattern misses a service only if the prefix alone keeps it from matching", () => {
+  const all = [composed("shop", "db", 1), composed("blog", "db", 2), composed("wiki", "db", 3, APP)];
+  const missedBy = (patterns: string[], settings: ContainerSettings = PREFIXED): string[] => {
+    const rows = servicesOf(all, settings).services.map(({ app, meta }) => ({ app, meta: JSON.stringify(meta) }));
+    return appsMissedBy(new LocalApps(patterns), rows).map(({ app }) => app);
+  };
+  expect(missedBy(["DB"])).toEqual(["blog-db", "shop-db"]);
+  expect(missedBy(["d*", "shop-db"])).toEqual(["blog-db"]);
+  expect([missedBy(["db", "*-db"]), missedBy(["cache"]), missedBy(["db"], USUAL)]).toEqual([[], [], []]);
 });
 
 test("a job without a published port is reported only if no other container serves its app", () => {

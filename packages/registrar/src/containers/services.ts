@@ -16,7 +16,7 @@ import {
 } from "./container.ts";
 import { isOn, type Labels, labelsOf, parseCheckLabel, registratorChecks, withPrefix } from "./labels.ts";
 import { type AddressResult, isDirect, reachableAddressOf, withSharedNetwork } from "./addresses.ts";
-import { isComposeTask, isStartedByCompose, isUnlabelled, projectMeta } from "./compose-names.ts";
+import { composeMeta, isComposeTask, isStartedByCompose, isUnlabelled } from "./compose-names.ts";
 import { type ContainerContext, type NamedService, nameServices } from "./service-names.ts";
 
 const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
@@ -96,7 +96,7 @@ function buildService(
   // Only a container's first service gets its labels for Traefik, which refuses a router that two services define.
   if (isFirst) tags.push(...traefikTags(context));
   // A service without an address gets no traffic, so it cannot mix with another project's service.
-  const meta = { ...metaFromLabels(labels), ...(place && isMain ? projectMeta(labels, settings) : {}) };
+  const meta = { ...metaFromLabels(labels), ...(place && isMain ? composeMeta(labels, settings) : {}) };
   const check = place && isMain ? parseCheckLabel(labels["patina.check"]) : undefined;
   const weight = labels["patina.weight"];
   const { service, unfollowed: ignored } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");

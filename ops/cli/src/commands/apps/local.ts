@@ -14,6 +14,7 @@ import { withAuditLogging } from "../../operations/operation.ts";
 import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
 import { note, print, renderTable } from "../../output.ts";
 import { wellConnectedAgent } from "../../steps/draining.ts";
+import { assertNoComposeAppMissed } from "./local-compose.ts";
 
 /** A cluster's patterns, or the reason why they are unknown or unchanged. */
 type Outcome = { readonly cluster: string } & ({ readonly patterns: readonly string[] } | { readonly error: string });
@@ -46,6 +47,7 @@ async function change(verb: "add" | "remove", typed: readonly string[], options:
   const declared = new Set<string>();
   const appsByRegion = new Map<string, readonly string[]>();
   const fleet = await loadFleet(options);
+  if (verb === "add") await assertNoComposeAppMissed(fleet, patterns);
   const outcomes = await askClusters(fleet, async (agent, cluster) => {
     if (verb === "remove") for (const it of (await agent.call(API.getLocalApps)).patterns) declared.add(it);
     const changed = await agent.call(API.changeLocalApps, { body: { [verb]: patterns } });

@@ -8,7 +8,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "degraded-apps": "Some apps have no healthy machine in one region, and another region is serving them.",
     "hurt-apps": "Some apps have no healthy machine in a region, and no router can say whether they run elsewhere.",
     "failing-apps": "For 15 seconds, an app has had failing machines and no healthy machine in a region.",
-    "mostly-failing-apps": "Some apps are failing on half or more of their machines in a region.",
+    "mostly-failing-apps": "Some apps are failing or starting on half or more of their machines in a region.",
     "emptied-apps": "Some apps have lost their last endpoint in the past 15 minutes, for example through a deploy or a `DELETE`. Detecting this needs the history of machine changes.",
     "missing-local-apps": "A cluster lacks a pattern of local apps that another cluster has had for 30 seconds.",
     "uncounted-apps": "A region has not finished checking the health of all its apps.",

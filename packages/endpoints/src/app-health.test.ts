@@ -60,3 +60,17 @@ test("a row without an address does not hide that an app's endpoints are gone", 
     causeOf({ ...job, worker: "w" }),
   ]).toEqual(["drained", "drained", undefined, "drained"]);
 });
+
+test("a starting machine does not make its app unhealthy, and hides no other machine's trouble", () => {
+  const starting = { ...TAGGED, id: "w/docker/d", meta: '{"patina_status":"starting: not yet"}' };
+  const causeOf = (instances: MachineRow[], out: OutOfService = {}) => {
+    const trouble = new AppTrouble();
+    trouble.add({ region: "iad", instances, out }, defaultEndpointRules);
+    return trouble.cause;
+  };
+  expect([
+    causeOf([starting]),
+    causeOf([TAGGED, starting]),
+    causeOf([starting], { registrars: ["w/docker/"] }),
+  ]).toEqual([undefined, "failed-check", "registrar-down"]);
+});

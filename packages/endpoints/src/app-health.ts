@@ -58,6 +58,11 @@ export function exampleAmong(machines: readonly ListedMachine[], before?: Exampl
   return example;
 }
 
+/** Whether all the machines that count as failing are merely starting. */
+export function isOnlyStarting({ example }: { readonly example?: ExampleMachine | undefined }): boolean {
+  return example?.status === "starting";
+}
+
 /** Returns undefined for a machine that is not counted. */
 function categoryOf({ isStarted, check, reason, isSuspected }: ListedMachine): keyof AppHealth | undefined {
   // A failed check also clears `isStarted`, so only the check tells a failing machine from a stopped one.
@@ -100,9 +105,9 @@ type GroupHealth = Cause | "passing" | undefined;
  * Determines whether an app is unhealthy in one region, and why. The caller adds the app's rows a page at a time, and
  * then reads `cause`.
  *
- * Machines that were stopped on purpose never count. Machines without an address are not endpoints, so they count only
- * if no machine with an address does. Among the machines that count, one healthy machine makes the app healthy.
- * Otherwise, the last unhealthy machine gives the cause, such as `worker-down`.
+ * Machines that were stopped on purpose never count, and neither do those that are still starting. Machines without an
+ * address are not endpoints, so they count only if no machine with an address does. Among the machines that count, one
+ * healthy machine makes the app healthy. Otherwise, the last unhealthy machine gives the cause, such as `worker-down`.
  */
 export class AppTrouble {
   #withAddress: GroupHealth;
@@ -112,6 +117,7 @@ export class AppTrouble {
     for (const row of region.instances) {
       if (this.#withAddress === "passing") return;
       const health = healthOfRow(region, row, rules);
+      if (health === "failed-check" && writtenStatusOf(row)?.status === "starting") continue;
       if (hasAddressValue(row, rules)) this.#withAddress = health ?? this.#withAddress;
       else if (this.#withoutAddress !== "passing") this.#withoutAddress = health ?? this.#withoutAddress;
     }

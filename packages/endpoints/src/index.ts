@@ -15,6 +15,7 @@ export {
   failingWorkersOf,
   HEALTHS,
   isAllFailing,
+  isOnlyStarting,
   NO_MACHINES,
 } from "./app-health.ts";
 export { type Holders, isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.ts";

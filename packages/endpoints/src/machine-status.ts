@@ -1,7 +1,7 @@
 /**
  * Describes a machine for people: whether it is starting, healthy, failing or stopped, why, and which container runs
- * it. `patina status`, `patina apps explain`, the history and the dashboard all use these words. Traffic, metrics and
- * alerts do not depend on them, and count a machine that awaits its first successful check as failing.
+ * it. `patina status`, `patina apps explain`, the history and the dashboard all use these words. Traffic and the
+ * counts of machines treat a starting machine as failing, but it does not make its app unhealthy.
  *
  * A registrar writes these facts into the row's `meta`, so they change together with the row's state. Rows without them
  * are described from their state, their tags and the registrar's report.

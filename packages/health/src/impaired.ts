@@ -3,7 +3,7 @@
  * machines there is failing or unreachable, and _mostly failing_ if at least half of them are failing. Each region is
  * judged separately, because its callers go to its remaining machines, however many are healthy elsewhere.
  */
-import type { AppHealth } from "@patina/endpoints";
+import { type AppHealth, isOnlyStarting } from "@patina/endpoints";
 import { explainCommand } from "./emptied.ts";
 import type { ImpairedApp, MostlyFailingApps } from "./facts.ts";
 import { APPS, conjugateForCount, type Finding, findingOf } from "./finding.ts";
@@ -20,9 +20,10 @@ export function isMostlyFailing(machines: AppHealth): boolean {
   return machines.failing > 0 && 2 * machines.failing >= totalOf(machines);
 }
 
-/** An app without any healthy machine has a warning instead of the note. */
-export function needsFailingNote({ machines }: ImpairedApp): boolean {
-  return machines.passing > 0 && isMostlyFailing(machines);
+/** An app without any healthy machine has a warning instead of the note, unless all its machines are starting. */
+export function needsFailingNote(app: ImpairedApp): boolean {
+  const { passing, silent } = app.machines;
+  return (passing > 0 || (silent === 0 && isOnlyStarting(app))) && isMostlyFailing(app.machines);
 }
 
 /** For example, `1 of 3 healthy`. */
@@ -39,8 +40,6 @@ export function failingText({ machines, workers, workerCount, example }: Impaire
       : `${status} on ${abbreviatedList(workers, workerCount)}`;
   return status === "failing" && example?.cause !== undefined ? `${where}; ${example.name}: ${example.cause}` : where;
 }
-
-const isOnlyStarting = ({ example }: ImpairedApp): boolean => example?.status === "starting";
 
 /** Summarises the regions' lists of impaired apps. An app that fails in several regions is shown with its worst. */
 export function summariseMostlyFailing(

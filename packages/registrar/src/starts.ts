@@ -1,6 +1,6 @@
 /**
  * Tells a service that is starting from one that is failing. A service is starting until it first passes its checks in
- * its current run, but for at most `STARTING_MS_MAX`. The difference is only shown to people: neither gets traffic.
+ * its current run, but for at most `STARTING_MS_MAX`. Neither gets traffic, but only a failing service raises a warning.
  */
 import { type MachineStatus, writtenStatusOf } from "@patina/endpoints";
 import type { DiscoveredService } from "./listing.ts";

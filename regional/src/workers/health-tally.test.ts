@@ -53,3 +53,16 @@ test("the apps of a dead worker do not crowd out a failing app, and a full list 
   for (const app of others) iad.record(app, ONE_OF_THREE, undefined, []);
   expect(notesOf({ iad })[0]).toMatch(/^at least 2,000 apps are failing on half or more of their machines/);
 });
+
+test("an app whose only machine is starting gets a note, and is failing once that machine is", () => {
+  let nowMs = 0;
+  const iad = new HealthTally(() => nowMs);
+  const recordAndWait = (status: string): void => {
+    iad.record("shop", { passing: 0, failing: 1, silent: 0 }, undefined, ["w"], { name: "shop-1", status });
+    nowMs += 60_000;
+  };
+  recordAndWait("starting");
+  expect([iad.failingApps(), notesOf({ iad })]).toEqual([[], [expect.stringContaining("1 app is starting")]]);
+  recordAndWait("failing");
+  expect([iad.failingApps().length, notesOf({ iad })]).toEqual([1, []]);
+});

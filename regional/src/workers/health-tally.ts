@@ -3,17 +3,23 @@
  * earlier counts, and adjusts the region's totals by the difference. It also keeps three lists of apps:
  *
  * - An app is _unhealthy_ if it is meant to serve but has no healthy machine, whatever the cause.
- * - An app is _failing_ if it has no healthy machine, and at least one machine is failing its health checks.
+ * - An app is _failing_ if it has no healthy machine, and at least one machine is failing, rather than starting.
  * - An app is _impaired_ if any of its machines is failing or unreachable.
  */
 import { appNameProblem } from "@patina/base";
 import { UNHEALTHY_APPS_MAX } from "@patina/contract";
-import { type AppHealth, type Cause, type ExampleMachine, HEALTHS, isAllFailing, NO_MACHINES } from "@patina/endpoints";
+import {
+  type AppHealth,
+  type Cause,
+  type ExampleMachine,
+  HEALTHS,
+  isAllFailing,
+  isOnlyStarting,
+  NO_MACHINES,
+} from "@patina/endpoints";
 import { IMPAIRED_APPS_MAX, type ImpairedApp, isMostlyFailing, needsFailingNote } from "@patina/health";
 
-/**
- * How long an app must be failing before it is reported, because every new app fails until its first check succeeds.
- */
+/** How long an app must be failing before it is reported, so that a quick restart raises no alert. */
 const WARN_AFTER_MS = 15_000;
 const WORKERS_NAMED_MAX = 3;
 
@@ -56,7 +62,7 @@ export class HealthTally {
       });
     }
 
-    if (!isAllFailing(health)) this.#failingSinceMs.delete(app);
+    if (!isAllFailing(health) || isOnlyStarting({ example })) this.#failingSinceMs.delete(app);
     else if (!this.#failingSinceMs.has(app)) this.#failingSinceMs.set(app, this.#nowMs());
 
     // Apps with invalid names are skipped: no client can request them, and `unpublishable-apps` already reports them.

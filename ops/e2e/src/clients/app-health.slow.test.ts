@@ -95,14 +95,22 @@ test("any number of failing machines is counted, and an app whose checks all fai
   });
   const { put, stop } = await register("failing", services);
   await expectCounts(0, MACHINES, 0);
+  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+  await expect.poll(status, SOON).toMatch(/^note +1 app is starting .*: web \(0 of /m);
+  expect(await status()).not.toContain("is down");
+  expect(await outputOf(fleet.patina("apps", "explain", "web"))).toMatch(/^web has no endpoints yet/);
+
+  // A machine that has passed its check is no longer starting.
+  await put("check/pass/service:web-2");
+  await expectCounts(1, MACHINES - 1, 0);
+  await put("check/fail/service:web-2");
+  await expectCounts(0, MACHINES, 0);
   await fleet.skip({ seconds: 20 });
   await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
-  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
-  // The machines count as failing from the start, but are called so only after a minute.
   await expect
     .poll(async () => (await fleet.patina("status", "-o", "json")).stdout, SOON)
-    .toMatch(/iad: no machine of these apps is healthy in this region: web \((starting|failing) on iad-1/);
-  expect(await status()).toMatch(/1 app is down: web \(in iad, iad-1\/file\/web-\d+ is (starting|failing): /);
+    .toMatch(/iad: no machine of these apps is healthy in this region: web \(failing on iad-1/);
+  expect(await status()).toMatch(/1 app is down: web \(in iad, iad-1\/file\/web-\d+ is failing: /);
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
     .toMatchObject({

@@ -51,7 +51,7 @@ async function warningsDuring(work: () => Promise<void>): Promise<Finding[]> {
 }
 
 async function expectSituation({ name, isOrdinary = false, steps }: Situation): Promise<void> {
-  // The app really is down until its first container has passed a check.
+  // The previous situation's warnings can last until this one's first step has settled.
   await play(name, steps.slice(0, 1));
   const playRest = async (): Promise<void> => play(name, steps.slice(1));
   if (isOrdinary) expect(await warningsDuring(playRest)).toEqual([]);

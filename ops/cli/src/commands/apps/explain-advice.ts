@@ -121,7 +121,7 @@ function diagnose(facts: ExplainFacts, nowMs: number, tag: string | undefined): 
 
   // If the app has no endpoints left, even an old or routine change is worth undoing. With a tag, the list may be empty
   // merely because no machine has that tag.
-  const hasLostAllEndpoints = state === "empty" && tag === undefined;
+  const hasLostAllEndpoints = state === "empty" && tag === undefined && faults.length === 0;
   const undos = disruptions.filter(({ isSuspect }) => isSuspect || hasLostAllEndpoints).map(({ undo }) => undo);
 
   return { state, summary, next: [...withoutDuplicates(remedies).slice(0, NAMED_MAX), ...undos] };
@@ -188,9 +188,12 @@ function adviceOnFailure({ status, container, worker }: MachineFault): string {
   );
 }
 
-function faultText({ region, cause, status }: MachineFault): string {
-  const isStarting = cause === "failed-check" && status === "starting";
-  return `in ${region}, ${isStarting ? "machines are starting" : causeText(cause)}`;
+function isStarting({ cause, status }: MachineFault): boolean {
+  return cause === "failed-check" && status === "starting";
+}
+
+function faultText(fault: MachineFault): string {
+  return `in ${fault.region}, ${isStarting(fault) ? "machines are starting" : causeText(fault.cause)}`;
 }
 
 function withoutDuplicates(steps: readonly NextStep[]): NextStep[] {
@@ -258,7 +261,9 @@ function judgeApp(
         ? ""
         : ` That includes ${count(doubted.length, "endpoint")} whose worker is unreachable (${printable(shortList(doubted))}).`;
     // The app is degraded only if a region with a problem has no healthy endpoint left.
-    const hasLostRegion = [...unreachable, ...faults].some(({ region }) => !servingRegions.includes(region));
+    const hasLostRegion = [...unreachable, ...faults.filter((it) => !isStarting(it))].some(
+      ({ region }) => !servingRegions.includes(region),
+    );
     if (hasLostRegion)
       return { state: "degraded", summary: `${app} is degraded${because}. It still has ${serving}.${caveat}` };
     const others = problems.length > 0 ? ` Other machines get no traffic${because}.` : "";
@@ -270,6 +275,8 @@ function judgeApp(
   }
   if (tag !== undefined && lookup.result === "found")
     return { state: "empty", summary: `${app} has no endpoints with the tag ${printable(tag)}${because}.` };
+  if (faults.length > 0 && faults.every(isStarting))
+    return { state: "empty", summary: `${app} has no endpoints yet${because}.` };
   if (faults.length > 0) return { state: "down", summary: `${app} is down${because}. Lookups return no endpoints.` };
   return judgeWithoutFaults(facts, disruptions, problems);
 }

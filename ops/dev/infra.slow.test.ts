@@ -158,6 +158,21 @@ describe("systemd units", () => {
     expect(drain).not.toMatch(/^(Requires|Requisite|PartOf|BindsTo)=/m);
   });
 
+  test("keep rootless containers and those of `podman run` until the drain has ended", needs("systemd-analyze"), () => {
+    const names = ["patina-drain@iad.service", "user@1000.service"];
+    const { stdout } = spawnSync("systemd-analyze", ["verify", "--man=no", ...names], {
+      encoding: "utf8",
+      env: { ...process.env, SYSTEMD_LOG_LEVEL: "debug", SYSTEMD_UNIT_PATH: `${join(root, "infra/systemd")}:` },
+      maxBuffer: 1 << 26,
+    });
+    const [drain, user] = names.map((name) => stdout.split("-> Unit ").find((unit) => unit.startsWith(`${name}:`)));
+    const order = String.raw`Before: system-patina\x2ddrain.slice`;
+    expect(drain).toContain(order.replace("Before", "After"));
+    expect(user).toContain(order);
+    // A scope exists only while systemd runs, so its drop-in is compared with the other.
+    expect(read("infra/systemd/scope.d/patina-drain.conf")).toContain(order.replace(": ", "="));
+  });
+
   test("pass systemd's verification, and hold up no boot", needs("systemd-analyze"), () => {
     const directory = mkdtempSync(join(tmpdir(), "patina-units-"));
     try {

@@ -40,6 +40,8 @@ export function layOutDebian(packed, node) {
     const text = readFileSync(join(root, "infra/systemd", unit), "utf8");
     writeFileSync(join(units, unit), text.replaceAll("/usr/bin/node", `${HOME}/node`).replaceAll("/opt/patina", HOME));
   }
+  for (const dropIns of readdirSync(join(root, "infra/systemd")).filter((name) => name.endsWith(".d")))
+    cpSync(join(root, "infra/systemd", dropIns), join(units, dropIns), { recursive: true });
   return tree;
 }
 

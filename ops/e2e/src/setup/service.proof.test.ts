@@ -67,6 +67,24 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     await expect.poll(async () => host.run(`${ASK}/v1/workers/iad-1`), SOON).toContain('"out":null');
   });
 
+  test("at a reboot, a container's scope and a user's service stop only after the drain", async () => {
+    // Each writes down what the agent says about the worker when it gets its stop signal.
+    const input = `trap '${ASK}/v1/workers/iad-1 >/srv/at-stop-$1; exit' TERM
+      touch /srv/at-stop-$1; while :; do sleep 0.1; done`;
+    await host.run("cat >/srv/witness", { input });
+    // Like Podman's scopes, this one has no default dependencies.
+    await host.run(`systemctl start user@0
+      XDG_RUNTIME_DIR=/run/user/0 systemd-run --user sh /srv/witness user
+      setsid --fork systemd-run --scope --unit libpod-1 --slice machine -p DefaultDependencies=no \\
+        sh /srv/witness scope >/dev/null 2>&1 </dev/null`);
+    await expect.poll(async () => host.run("ls /srv"), SOON).toMatch(/at-stop-scope\s+at-stop-user/);
+    await host.reboot();
+    for (const name of ["scope", "user"])
+      expect(await host.run(`cat /srv/at-stop-${name}`), name).toContain('"out":"shut-down"');
+    await expect.poll(async () => (await host.attempt(`${ASK}/v1/workers/iad-1`)).stdout, SOON).toContain('"out":null');
+    expect(await logged("")()).not.toContain("ordering cycle");
+  });
+
   test("a router on the same host reloads as its own user", async () => {
     await host.run(`patina fleet add router-1 --global --address ${host.address} && patina join router-1.machine`);
     const input = '[dns]\naddress = "127.0.0.3:53"\ndomain = "patina.internal"\n';

@@ -19,7 +19,7 @@ import { DEFAULT_DIRECTORIES, type Directories } from "./install.ts";
 import { type StartWaitOptions, watchStart } from "./start-watch.ts";
 import { ensureStartedSettings, isAgentOutdated, runsWithOtherValues } from "./started-settings.ts";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.ts";
-import { agentServiceOf, type Changes, unitsOf, type Unit } from "./units.ts";
+import { agentServiceOf, type Changes, foreignDropInsOf, unitsOf, type Unit } from "./units.ts";
 
 const UNITS = "/etc/systemd/system";
 /**
@@ -63,7 +63,7 @@ export async function startService(
     writePublic(join(dropInDirOf(cluster), DROP_IN), dropIn);
     grantAgentsReadAccess(etc);
     createMissingDirs(writableDirs, intendedUserOf(agentService));
-    installUnitFiles(units);
+    installUnitFiles([...units, ...foreignDropInsOf(cluster)]);
     // All units are enabled first, so that a host never boots with its agent alone after a failed start.
     execFileSync("systemctl", ["enable", ...units.map(({ service }) => service)], { stdio: "pipe" });
     // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
@@ -94,7 +94,7 @@ function createMissingDirs(writableDirs: readonly string[], user: string): void 
     if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
 }
 
-function installUnitFiles(units: readonly Unit[]): void {
+function installUnitFiles(units: readonly Pick<Unit, "file" | "text">[]): void {
   for (const { file, text } of units) if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
   execFileSync("systemctl", ["daemon-reload"]);
 }

@@ -10,6 +10,9 @@ import { GLOBAL_CLUSTER } from "@patina/operator";
 import { home } from "../programs.ts";
 import type { RegistrarFlags } from "./host-settings.ts";
 
+/** These make other units wait for the drain at a shutdown. */
+const DRAIN_DROP_INS = ["scope.d/patina-drain.conf", "user@.service.d/patina-drain.conf"];
+
 export function agentServiceOf(cluster: string): string {
   return cluster === GLOBAL_CLUSTER ? "patina-global.service" : `patina-regional@${cluster}.service`;
 }
@@ -41,6 +44,12 @@ export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, 
   // after the boot, which may itself be waiting for this command.
   units.push(unitOf("patina-drain@", cluster, ["start", "--no-block"]));
   return units;
+}
+
+/** The drop-ins that a host of this cluster adds to units other than Patina's. */
+export function foreignDropInsOf(cluster: string): Pick<Unit, "file" | "text">[] {
+  const files = cluster === GLOBAL_CLUSTER ? [] : DRAIN_DROP_INS;
+  return files.map((file) => ({ file, text: readFileSync(join(home, "infra/systemd", file), "utf8") }));
 }
 
 /** `instance` is the part after the `@` of a template unit, and is empty for a plain unit. */

@@ -5,6 +5,7 @@ import { API } from "@patina/contract";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, outputOf, PATINA, startProgram, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { registerCompose } from "../testing/compose-engine.ts";
 import { startQuietFleet } from "../testing/fleets.ts";
 import { runSuggested, undoAsSuggested } from "../testing/suggested.ts";
 import { SOON } from "../testing/workers.ts";
@@ -151,6 +152,47 @@ test("weights of files and registrations reach Consul's clients, and nobody sees
     expect(await (await fetch(`${url}/${path}`)).text()).not.toContain("patina.");
   const targets = async (): Promise<unknown> => worker.client.request("/v1/discovery/prometheus?app=shop&all=true");
   await expect.poll(targets, SOON).toMatchObject([1, 2].map(() => ({ labels: { __meta_patina_tags: ",a," } })));
+});
+
+test("Compose projects share an app only through patina.app, as in a blue-green deploy", async () => {
+  const compose = await registerCompose(worker);
+  const portsOf = async (app: string): Promise<number[]> => {
+    const path = `/v1/apps/${app}/endpoints`;
+    const list = await worker.client.request<{ endpoints?: { port: number }[] }>(path, { accept: [404, 503] });
+    return (list.endpoints ?? []).map(({ port }) => port).sort((a, b) => a - b);
+  };
+  const expectPorts = async (...ports: number[][]): Promise<void> =>
+    expect.poll(async () => Promise.all(["store", "blue-db", "green-db", "db"].map(portsOf)), SOON).toEqual(ports);
+  const shared = { "patina.app": "store" };
+  compose.up("blue", "web", 8001, shared);
+  compose.up("blue", "db", 5001);
+  await expectPorts([8001], [5001], [], []);
+  compose.up("green", "web", 8003, { ...shared, "com.docker.compose.hook": "pre_start" });
+  compose.up("green", "web", 8002, shared);
+  compose.up("green", "db", 5002);
+  await expectPorts([8001, 8002], [5001], [5002], []);
+  expect((await fleet.patina("status")).stdout).not.toContain("share the app");
+  for (const port of [8001, 5001]) compose.down(port);
+  await expectPorts([8002], [], [5002], []);
+});
+
+test("a local pattern that misses a Compose service's app is refused, and fails `status` if the app comes later", async () => {
+  const compose = await registerCompose(worker);
+  compose.up("shop", "pg", 5003);
+  await expect.poll(async () => (await fleet.patina("apps", "resolve", "shop-pg")).stdout, SOON).toContain(":5003");
+  const refused = await fleet.patina("apps", "local", "add", "pg");
+  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining("patina apps local add pg shop-pg`") });
+  expect((await fleet.patina("apps", "local", "list")).stdout).not.toContain("pg");
+  expect(await runSuggested(fleet, refused.stderr, "apps local add")).toMatch(/iad +pg shop-pg/);
+
+  compose.up("blog", "pg", 5004);
+  const missed = "matches the Compose service pg, but not its app blog-pg";
+  await expect
+    .poll(async () => fleet.patina("status"), SOON)
+    .toMatchObject({ status: 7, stdout: expect.stringMatching(`problem .*${missed}`) });
+  await runSuggested(fleet, (await fleet.patina("status")).stdout, "apps local add");
+  await expect.poll(async () => (await fleet.patina("status")).stdout, SOON).not.toContain("Compose service");
+  await fleet.patina("apps", "local", "remove", "pg", "shop-pg", "blog-pg");
 });
 
 test("without a router, `apps resolve` and `apps explain` ask a worker, and a drain names the apps that it could not check", async () => {

@@ -28,7 +28,6 @@ import {
   plantSecret,
   withXds,
 } from "../testing/planted-output.ts";
-import { runSuggested } from "../testing/suggested.ts";
 import { checkpointOf } from "../testing/undoing.ts";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
@@ -115,79 +114,6 @@ test("Docker's health and stop signals count, a bad label stops no other contain
   docker.close().closeAllConnections();
   await expect.poll(output, SOON).toMatch(/container bad is left out[^]*the rows stay/);
   await expectRows("web", `stopped ${rest}`);
-});
-
-/** Starts a registrar with a new fleet's flags. Returns functions that act like `docker compose up` and `down`. */
-async function registerCompose(name: string) {
-  const containers = new Map<string, object>();
-  let events: ServerResponse | undefined;
-  const docker = createServer(({ url = "" }, response) => {
-    if (url.startsWith("/events")) (events = response).flushHeaders();
-    else response.end(JSON.stringify(containers.get(url.split("/")[2] ?? "") ?? [...containers.values()]));
-  });
-  await once(docker.listen(join(fleet.dir, name)), "listening");
-  onTestFinished(() => docker.close().closeAllConnections());
-  await register("--docker", join(fleet.dir, name), "--compose-names", "project");
-  await expect.poll(() => events, SOON).toBeDefined();
-  const send = (Action: string, ID: string): void =>
-    void events?.write(`${JSON.stringify({ Action, Actor: { ID } })}\n`);
-  return {
-    up(project: string, service: string, port: number, more: Record<string, string> = {}): void {
-      const Labels = { "com.docker.compose.project": project, "com.docker.compose.service": service, ...more };
-      containers.set(`c${port}`, {
-        Id: `c${port}`,
-        State: { Status: "running" },
-        Config: { Labels: { ...Labels, "com.docker.compose.oneoff": "False" } },
-        NetworkSettings: { Ports: { "80/tcp": [{ HostIp: "0.0.0.0", HostPort: String(port) }] } },
-      });
-      send("start", `c${port}`);
-    },
-    down(port: number): void {
-      containers.delete(`c${port}`);
-      send("destroy", `c${port}`);
-    },
-  };
-}
-
-test("Compose projects share an app only through patina.app, as in a blue-green deploy", async () => {
-  const compose = await registerCompose("blue-green.sock");
-  const portsOf = async (app: string): Promise<number[]> => {
-    const path = `/v1/apps/${app}/endpoints`;
-    const list = await fleet.client("iad-1").request<{ endpoints?: { port: number }[] }>(path, { accept: [404, 503] });
-    return (list.endpoints ?? []).map(({ port }) => port).sort((a, b) => a - b);
-  };
-  const expectPorts = async (...ports: number[][]): Promise<void> =>
-    expect.poll(async () => Promise.all(["store", "blue-db", "green-db", "db"].map(portsOf)), SOON).toEqual(ports);
-  const shared = { "patina.app": "store" };
-  compose.up("blue", "web", 8001, shared);
-  compose.up("blue", "db", 5001);
-  await expectPorts([8001], [5001], [], []);
-  compose.up("green", "web", 8003, { ...shared, "com.docker.compose.hook": "pre_start" });
-  compose.up("green", "web", 8002, shared);
-  compose.up("green", "db", 5002);
-  await expectPorts([8001, 8002], [5001], [5002], []);
-  expect((await fleet.patina("status")).stdout).not.toContain("share the app");
-  for (const port of [8001, 5001]) compose.down(port);
-  await expectPorts([8002], [], [5002], []);
-});
-
-test("a local pattern that misses a Compose service's app is refused, and fails `status` if the app comes later", async () => {
-  const compose = await registerCompose("local.sock");
-  compose.up("shop", "pg", 5003);
-  await expectRows("shop-pg", `started ${ip}:5003`);
-  const refused = await fleet.patina("apps", "local", "add", "pg");
-  expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining("patina apps local add pg shop-pg`") });
-  expect((await fleet.patina("apps", "local", "list")).stdout).not.toContain("pg");
-  expect(await runSuggested(fleet, refused.stderr, "apps local add")).toMatch(/iad +pg shop-pg/);
-
-  compose.up("blog", "pg", 5004);
-  const missed = "matches the Compose service pg, but not its app blog-pg";
-  await expect
-    .poll(async () => fleet.patina("status"), SOON)
-    .toMatchObject({ status: 7, stdout: expect.stringMatching(`problem .*${missed}`) });
-  await runSuggested(fleet, (await fleet.patina("status")).stdout, "apps local add");
-  await expect.poll(async () => (await fleet.patina("status")).stdout, SOON).not.toContain("Compose service");
-  await fleet.patina("apps", "local", "remove", "pg", "shop-pg", "blog-pg");
 });
 
 test("an undo leaves the rows of a running registrar alone", async () => {

@@ -16,6 +16,7 @@ export {
   failingWorkersOf,
   HEALTHS,
   isAllFailing,
+  isOnlyStarting,
   NO_MACHINES,
 } from "./app-health.ts";
 export { type Holders, isLeaseOverdue, KubernetesLeases, POD_GRACE_MINUTES } from "./cluster-leases.ts";
@@ -57,6 +58,14 @@ export {
   type PastMachines,
 } from "./history.ts";
 export { type AgentSeen, HOST_STATES, type HostState, isAgentReachable } from "./host-states.ts";
+export {
+  failuresWithOutputs,
+  gistOfOutput,
+  withOutputsSetApart,
+  withoutOutput,
+  withoutOutputs,
+} from "./check-outputs.ts";
+export { appsMissedBy, COMPOSE_SERVICE_KEY, type MissedApp } from "./compose-services.ts";
 export { hasUnconfirmed } from "./demotion.ts";
 export { type AskHost, HOST_PROBES, HostProbes, type ProbeResult } from "./host-probes.ts";
 export { demotedRows, type ListedMachine, listMachines } from "./judge.ts";

@@ -15,6 +15,7 @@ import { withAuditLogging } from "../../operations/operation.ts";
 import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
 import { note, print, printJson, renderTable } from "../../output.ts";
 import { wellConnectedAgent } from "../../steps/draining.ts";
+import { assertNoComposeAppMissed } from "./local-compose.ts";
 import { localAppsAt } from "../../steps/local-app-losses.ts";
 import { cutoffText, findCutoffs, type RegionApps } from "./local-cutoffs.ts";
 
@@ -46,6 +47,7 @@ async function list(options: CommonOptions): Promise<void> {
 async function add(typed: readonly string[], options: CommonOptions & DestructiveFlags): Promise<void> {
   const added = parsePatterns(typed);
   const fleet = await loadFleet(options);
+  await assertNoComposeAppMissed(fleet, added.patterns);
   const clusters = await reachClusters(fleet);
   const appsByRegion = await readRegions(clusters);
   const unchecked = Object.keys(fleet.regions).filter((region) => !appsByRegion.has(region));

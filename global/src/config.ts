@@ -3,12 +3,12 @@
  * regions that may publish (`borders`), the rules for endpoints, and the sections of the optional features. The
  * descriptions also appear in the manual's configuration reference.
  */
-import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
+import { agentConfigSchema, endpointsConfigSchema, requireAccessMode, sectionsOf } from "@patina/daemon";
 import { z } from "zod";
 import * as features from "./features.ts";
 
 /** There is no `schema` setting: a router's tables are fixed, because regions publish into them. */
-export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).extend({
+const globalKeys = agentConfigSchema.omit({ schema: true }).extend({
   borders: z
     .strictObject({
       authorities: z
@@ -41,5 +41,7 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
     .describe("Which machines are endpoints."),
   ...sectionsOf(Object.values(features)),
 });
+
+export const globalConfigSchema = globalKeys.superRefine(requireAccessMode);
 
 export type GlobalConfig = z.infer<typeof globalConfigSchema>;

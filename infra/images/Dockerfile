@@ -2,6 +2,9 @@
 #
 # This image runs either a regional agent or a router, depending on the container's command. Build it from the
 # repository's root with `docker build -f infra/images/Dockerfile -t patina .`
+#
+# The agent's configuration must set `api.access`, as those from `patina join` do. The image has no variable for it,
+# because a variable would override the file.
 
 ARG BASE=docker.io/library/node:26.15.1-bookworm-slim
 

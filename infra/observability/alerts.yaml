@@ -285,7 +285,6 @@ groups:
             The remaining machines may be overloaded. `patina status` lists the apps and their hosts, and
             `patina apps explain APP` shows their health checks. If a deploy is in progress, consider stopping it.
 
-      # The API is open if api.access is not set, as in configuration files written for the first release.
       - alert: PatinaOpenApi
         expr: patina_setup_faults{fault="open-api"} == 1
         for: 1h

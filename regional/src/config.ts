@@ -3,12 +3,12 @@
  * location, its routers, the rules for endpoints, and the sections of the optional features. The descriptions also
  * appear in the manual's configuration reference.
  */
-import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
+import { agentConfigSchema, endpointsConfigSchema, requireAccessMode, sectionsOf } from "@patina/daemon";
 import { defaultSummaryConfig } from "@patina/publisher";
 import { z } from "zod";
 import * as features from "./features.ts";
 
-export const regionalConfigSchema = agentConfigSchema.extend({
+const regionalKeys = agentConfigSchema.extend({
   location: z
     .strictObject({
       lat: z.number().min(-90).max(90).describe("The latitude in degrees."),
@@ -69,3 +69,5 @@ export const regionalConfigSchema = agentConfigSchema.extend({
     .prefault({})
     .describe("What the region publishes."),
 });
+
+export const regionalConfigSchema = regionalKeys.superRefine(requireAccessMode);

@@ -15,7 +15,7 @@ const ENDED_BY_SIGABRT = "134";
 const CONFIG = `node_dir = "/var/lib/patina/node"
 cluster = { name = "iad" }
 gossip = { address = "127.0.0.1:7946", seeds = [], insecure = true }
-api = { address = "127.0.0.1:8080" }
+api = { address = "127.0.0.1:8080", access = "open" }
 `;
 
 /** `debian` is the directory of a bare system, and `node` that of a release of Node. Podman keeps everything below `dir`. */

@@ -33,7 +33,7 @@ async function startAgent(t) {
     cluster.name = "test"
     global.standalone = true
     schema.paths = ["${dir}/schema.sql"]
-    api.address = "${api}"
+    api = { address = "${api}", access = "open" }
     gossip = { address = "${gossip}", insecure = true }
     log.level = "error"`;
   writeFileSync(`${dir}/agent.toml`, config);

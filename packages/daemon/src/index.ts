@@ -5,6 +5,7 @@
  * effects that they return. It must not make their decisions, or contain anything that only one tier needs.
  */
 export { AgentDriver } from "./agent-driver.ts";
+export { requireAccessMode } from "./config/access-mode.ts";
 export { loadConfig, localConfigOf } from "./config/config-file.ts";
 export { agentConfigSchema, listenerTokenSchema, type DaemonConfig, endpointsConfigSchema } from "./config/config.ts";
 export { addressSchema } from "./config/network-sections.ts";

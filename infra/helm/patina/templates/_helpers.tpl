@@ -64,6 +64,7 @@ env:
   {{- $hosts := list $api $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified) }}
   {{- /* Kubernetes kills the whole container if it runs out of memory, so all queries together must fit. */}}
   {{- $env := dict "PATINA__API__HOSTS" (toJson $hosts) "PATINA__QUERY__MEMORY_MIB" (div .Values.memoryMiB 12) }}
+  {{- $env = merge $env (dict "PATINA__API__ACCESS" "enforce") }}
   {{- if .Values.xds.enabled }}
   {{- $env = merge $env (dict "PATINA__XDS__ADDRESS" "0.0.0.0:18000" "PATINA__XDS__ANONYMOUS" .Values.xds.anonymous) }}
   {{- end }}

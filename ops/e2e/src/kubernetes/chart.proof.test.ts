@@ -18,6 +18,8 @@ test(
 );
 
 test.each([
+  ["replicas=3", /PATINA__API__ACCESS, value: "enforce"/],
+  ["env.PATINA__API__ACCESS=report", /PATINA__API__ACCESS, value: "report"/],
   ["memoryMiB=6144", /PATINA__QUERY__MEMORY_MIB, value: "512"/],
   ["registrar.name=east,registrar.namespace=shop", /^(?![^]*ClusterRole)[^]*kind: RoleBinding[^]*--namespace=shop/],
   ["xds.enabled=true", /name: iad-api,[^]*kind: Service\nmetadata: \{ name: patina-iad,[^]*port: 18000/],

@@ -218,6 +218,13 @@ address = "127.0.0.1:${port + 1}"
       "insecure_force",
     ],
     [
+      "with its API on a network address, but without `api.access`",
+      (toml: string) =>
+        toml.replace(/address = "127[^"]*"\n$/, 'address = "0.0.0.0:19999"\nadvertise = "http://a:1"\n'),
+      "config-invalid",
+      "To admit every caller, add the line",
+    ],
+    [
       "with a missing schema file",
       (toml: string) => `${toml}[schema]\npaths = ["/nothing.sql"]\n`,
       "schema-invalid",

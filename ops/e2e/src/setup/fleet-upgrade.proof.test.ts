@@ -95,6 +95,15 @@ async function tryForbiddenDowngrade(fleet: UpgradeSite): Promise<void> {
   await site.host("iad-3").run("rm /etc/patina/iad.local.toml");
 }
 
+async function tryUpgradeWithoutAccessMode(fleet: UpgradeSite): Promise<void> {
+  const host = fleet.site.host("iad-2");
+  await host.run("cp /etc/patina/iad.toml . && sed -i '/^access = /d' /etc/patina/iad.toml");
+  await expectUnchanged(fleet, HOSTS, async () =>
+    expectExit(await fleet.upgrade(fleet.present), REFUSED, /iad-2.internal: .*add the line `access = "open"`/),
+  );
+  await host.run("cp iad.toml /etc/patina/");
+}
+
 async function upAndDownUnderTraffic(): Promise<void> {
   const fleet = await UpgradeSite.start({ hasRouters: true });
   await fleet.serveHello();
@@ -103,6 +112,7 @@ async function upAndDownUnderTraffic(): Promise<void> {
     const order = /checkpoint of global[^]*router-1[^]*router-2[^]*router-3[^]*iad-1[^]*iad-2[^]*iad-3/;
     expectExit(await fleet.upgrade(fleet.present, "--dry-run"), 0, order, "Nothing was changed");
   });
+  await tryUpgradeWithoutAccessMode(fleet);
   await fleet.underTraffic(async () => {
     await tryBrokenPackage(fleet);
     await tryBrokenWorker(fleet);

@@ -153,7 +153,7 @@ export class Access implements AccessPort {
       return `members of other clusters are refused: ${this.#otherClustersCas.fault}`;
     if (access !== "open" || isLoopback(parseAddress(address).host)) return undefined;
     const place = local === undefined ? "" : ` (api.local is separate)`;
-    return `every host that reaches ${address} can change data and settings${place}: set api.access. See ops/guide/operate/security.md#who-may-call-the-api`;
+    return `every host that reaches ${address} can change data and settings${place}: set api.access = "enforce". See ops/guide/operate/security.md#who-may-call-the-api`;
   }
 
   /** The error with which requests are rejected once this agent has learned that its own host was revoked. */
@@ -291,6 +291,6 @@ export class Access implements AccessPort {
 function assertAccessEnforceable({ api }: DaemonConfig, hasCertificates: boolean): void {
   if (hasCertificates || api.access !== "enforce") return;
   throw new AppError("config-invalid", "api.access: members without certificates cannot prove who they are", {
-    hint: "Set [gossip.tls] and gossip.keyring, or leave api.access out where something else protects the network.",
+    hint: 'Set [gossip.tls] and gossip.keyring, or set api.access = "open" where something else protects the network.',
   });
 }

@@ -92,7 +92,7 @@ const apiKeys = z.strictObject({
     .enum(ACCESS_MODES)
     .optional()
     .describe(
-      "`enforce` requires credentials. `report` admits all callers, and lists those that `enforce` would reject. Default: `open`, with a warning.",
+      "`enforce` requires credentials. `open` admits all callers. `report` does too, and lists those that `enforce` would reject. Required if other hosts can reach the API, or another listener that accepts its tokens. Default on loopback: `open`.",
     ),
   anonymous: z
     .enum(["none", ...LEVELS])

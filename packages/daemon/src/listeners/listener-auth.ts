@@ -89,7 +89,7 @@ export class ListenerAuth {
     if (token === undefined) return undefined; // This kind of listener has no setting for a token.
     const isProtected = token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced;
     if (isProtected) return undefined;
-    return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
+    return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access = "enforce". See ops/guide/operate/security.md#other-listeners`;
   }
 
   /**

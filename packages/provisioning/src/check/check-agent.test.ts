@@ -55,6 +55,26 @@ test("the running agent's own ports are not reported, but another program's are"
   ]);
 });
 
+const LOCAL_API = { address: "127.0.0.1:18081" };
+const WILDCARD_API = { address: "0.0.0.0:18081", advertise: "http://127.0.0.1:18081" };
+
+test.each([
+  ["iad", { api: WILDCARD_API }, "api.address (0.0.0.0:18081)"],
+  ["global", { api: WILDCARD_API }, "api.address (0.0.0.0:18081)"],
+  ["iad", { api: LOCAL_API, consul: { address: "0.0.0.0:18082" } }, "consul.address (0.0.0.0:18082)"],
+  ["iad", { api: LOCAL_API, corrosion: { postgres_address: "[::]:18082" } }, "corrosion.postgres_address ([::]:18082)"],
+  ["iad", { api: { ...WILDCARD_API, access: "open" } }, undefined],
+  ["iad", { api: LOCAL_API, consul: { address: "[::1]:18082" } }, undefined],
+  ["iad", { api: LOCAL_API, corrosion: { address: "0.0.0.0:18082", token: "a-long-random-text" } }, undefined],
+  ["iad", { api: LOCAL_API, dns: { address: "0.0.0.0:18082", domain: "internal" } }, undefined],
+])("in %s, the listeners %j need api.access because of %s", async (name, listeners, cause) => {
+  const { agent, save } = await withTakenPort();
+  const { config } = save("agent.toml", { ...agent, cluster: { name }, ...listeners });
+  const problems = (await checkAgent(config, {})).filter(({ what }) => what === "configuration");
+  const text = `api.access: must be set, because other hosts can reach ${cause}. To admit every caller, add the line \`access = "open"\``;
+  expect(problems).toMatchObject(cause ? [{ level: "problem", text: expect.stringContaining(text) }] : []);
+});
+
 test.each([
   ["discover", { address: "0.0.0.0:18082" }, true],
   ["write", { postgres_address: "0.0.0.0:18082" }, true],

@@ -158,7 +158,7 @@ export function rejectedSettings(rejections: readonly Rejection[], { version }: 
   if (rejections.length === 0) return undefined;
   return refusal(
     `${version} would reject these settings:${rejections.map(({ address, text }) => `\n  ${address}: ${text}`).join("")}`,
-    "Remove these settings first. A key may also come from a PATINA__ variable in /etc/patina/CLUSTER.env. For the fleet's own settings, see ops/guide/operate/install.md#changing-settings.",
+    "Correct these settings first, and remove those that the package does not know. A key may also come from a PATINA__ variable in /etc/patina/CLUSTER.env. For the fleet's own settings, see ops/guide/operate/install.md#changing-settings.",
   );
 }
 

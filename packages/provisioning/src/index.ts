@@ -54,6 +54,7 @@ export { issueClient, replacedSerials } from "./tls/client-dir.ts";
 export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.ts";
 export { showFile, type ShownCertificate } from "./tls/show-file.ts";
 export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.ts";
+export { ANONYMOUS_CLIENTS } from "./check/anonymous-sql.ts";
 export { checkAgent } from "./check/check-agent.ts";
 export { featureSections } from "./feature-sections.ts";
 export { conflictOnHost, isAgentRunning } from "./hosts/running-agents.ts";

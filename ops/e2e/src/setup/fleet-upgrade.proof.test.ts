@@ -95,13 +95,17 @@ async function tryForbiddenDowngrade(fleet: UpgradeSite): Promise<void> {
   await site.host("iad-3").run("rm /etc/patina/iad.local.toml");
 }
 
-async function tryUpgradeWithoutAccessMode(fleet: UpgradeSite): Promise<void> {
+async function tryAccessSettings(fleet: UpgradeSite): Promise<void> {
   const host = fleet.site.host("iad-2");
   await host.run("cp /etc/patina/iad.toml . && sed -i '/^access = /d' /etc/patina/iad.toml");
   await expectUnchanged(fleet, HOSTS, async () =>
     expectExit(await fleet.upgrade(fleet.present), REFUSED, /iad-2.internal: .*add the line `access = "open"`/),
   );
   await host.run("cp iad.toml /etc/patina/");
+  const settings = `api.anonymous = "discover"\ncorrosion.address = "iad-2.internal:8082"`;
+  await host.run(`echo '${settings}' >/etc/patina/iad.local.toml`);
+  expectExit(await fleet.upgrade(fleet.present, "--dry-run"), 0, /refuse some clients of iad-2.internal: corrosion/);
+  await host.run("rm /etc/patina/iad.local.toml");
 }
 
 async function upAndDownUnderTraffic(): Promise<void> {
@@ -112,7 +116,7 @@ async function upAndDownUnderTraffic(): Promise<void> {
     const order = /checkpoint of global[^]*router-1[^]*router-2[^]*router-3[^]*iad-1[^]*iad-2[^]*iad-3/;
     expectExit(await fleet.upgrade(fleet.present, "--dry-run"), 0, order, "Nothing was changed");
   });
-  await tryUpgradeWithoutAccessMode(fleet);
+  await tryAccessSettings(fleet);
   await fleet.underTraffic(async () => {
     await tryBrokenPackage(fleet);
     await tryBrokenWorker(fleet);

@@ -56,9 +56,10 @@ export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess):
   // An API at `::` also serves all callers of `0.0.0.0`.
   const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
-  if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
-  // Only `inheritsAnywhere` gets here. `api.anonymous` may allow writes, which must not be offered to other hosts.
-  return isLocal(listener.address) ? api.anonymous : "read";
+  if (listener.inheritsAnywhere !== true) return "none";
+  // Writes must not be offered to other hosts.
+  const allowsWrites = api.anonymous === "write" || api.anonymous === "operate";
+  return allowsWrites && !isLocal(listener.address) ? "read" : api.anonymous;
 }
 
 export class ListenerAuth {
@@ -77,8 +78,9 @@ export class ListenerAuth {
     this.#fixedTokenHash = token === undefined ? undefined : Buffer.from(hashOf(token));
   }
 
-  get needsCredential(): boolean {
-    return this.#fixedTokenHash !== undefined || (this.#parts.guard.isEnforced && this.anonymous === undefined);
+  get needsCredentialToRead(): boolean {
+    const mayAnybodyRead = this.anonymous !== undefined && this.anonymous !== "discover";
+    return this.#fixedTokenHash !== undefined || (this.#parts.guard.isEnforced && !mayAnybodyRead);
   }
 
   /**

@@ -15,6 +15,10 @@ import { startAgent } from "./testing/postgres-agent.ts";
 const OPERATOR = { name: "alice", level: "operate", isMember: false } as const;
 const withToken = (address: string): object => ({ postgres: { address, token: "fixed" } });
 const withOlderKeys = (address: string): object => ({ corrosion: { postgres_address: address, token: "fixed" } });
+const withAnonymousLookups = (address: string): object => ({
+  api: { address: address.replace(/\d+$/, (port) => `${Number(port) - 1}`), access: "enforce", anonymous: "discover" },
+  corrosion: { postgres_address: address.replace("127.0.0.1", "0.0.0.0") },
+});
 
 async function start(wanted: Wanted): Promise<WholeAgent> {
   const agent = await startAgent("CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);", wanted);
@@ -33,7 +37,8 @@ test.each<[string, Wanted]>([
   ["its own token", { sections: withToken }],
   ["the keys of released configurations", { sections: withOlderKeys }],
   ["enforced access", { isEnforced: true }],
-  ["both", { isEnforced: true, sections: withToken }],
+  ["anonymous lookups", { isEnforced: true, sections: withAnonymousLookups }],
+  ["its own token and enforced access", { isEnforced: true, sections: withToken }],
 ])("with %s, only tokens log in, and only until they are revoked", async (_name, wanted) => {
   const agent = await start(wanted);
   const { tokens } = agent.daemon.access;

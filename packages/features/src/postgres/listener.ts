@@ -20,7 +20,7 @@ export async function startListener(daemon: Daemon, settings: ListenerSettings):
   const readers = daemon.openReaders(new URL("./postgres-reader.worker.ts", import.meta.url));
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
-    needsPassword: auth.needsCredential,
+    needsPassword: auth.needsCredentialToRead,
     hasCaughtUp: () => daemon.replica.may("serve"),
     // `held` is a handle with which the agent closes the connection if the token later expires or is revoked.
     admit: async ({ password, socket, held }) => {

@@ -76,19 +76,19 @@ test.each([
 });
 
 test.each([
-  ["discover", { address: "0.0.0.0:18082" }, true],
-  ["write", { postgres_address: "0.0.0.0:18082" }, true],
-  ["discover", { address: "0.0.0.0:18082", token: "a-long-random-text" }, false],
-  ["discover", { address: "127.0.0.2:18082" }, false],
-  ["none", { address: "0.0.0.0:18082" }, false],
+  ["discover", { address: "0.0.0.0:18082" }, "need a token"],
+  ["write", { postgres_address: "0.0.0.0:18082" }, "SQL queries without a credential"],
+  ["discover", { address: "0.0.0.0:18082", token: "a-long-random-text" }, undefined],
+  ["discover", { address: "127.0.0.2:18082" }, undefined],
+  ["none", { address: "0.0.0.0:18082" }, undefined],
 ])(
-  "with api.anonymous = %s and the Corrosion settings %j, a note about SQL is %s",
-  async (anonymous, corrosion, isNoted) => {
+  "with api.anonymous = %s and the Corrosion settings %j, a note about SQL says: %s",
+  async (anonymous, corrosion, expected) => {
     const dir = mkdtempSync(join(tmpdir(), "patina-check-"));
     onTestFinished(() => rmSync(dir, { recursive: true }));
     const file = join(dir, "iad.toml");
     writeFileSync(file, stringify({ api: { address: "127.0.0.1:18081", access: "enforce", anonymous }, corrosion }));
-    const notes = (await checkAgent(file, {})).filter(({ text }) => text.includes("SQL queries without a credential"));
-    expect(notes).toMatchObject(isNoted ? [{ level: "note" }] : []);
+    const notes = (await checkAgent(file, {})).filter(({ text }) => text.includes("queries"));
+    expect(notes).toMatchObject(expected ? [{ level: "note", text: expect.stringContaining(expected) }] : []);
   },
 );

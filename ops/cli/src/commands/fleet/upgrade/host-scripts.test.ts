@@ -1,6 +1,10 @@
 /** How the output of the scripts is read. `fleet-upgrade.proof.test.ts` runs the scripts themselves. */
-import { expect, test } from "vitest";
-import { hostStateIn, rejectionsIn } from "./host-scripts.ts";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { checkAgent } from "@patina/provisioning";
+import { expect, onTestFinished, test } from "vitest";
+import { hostStateIn, rejectionsIn, warningsIn } from "./host-scripts.ts";
 
 const INSPECTED = `Welcome to this host
 status=installed
@@ -56,4 +60,21 @@ test("a check that crashes is not taken for consent", () => {
   expect(rejectionsIn("\n@@ /etc/patina/iad.toml 1\nError: cannot find module\n")).toEqual([
     "the package's command could not check /etc/patina/iad.toml: Error: cannot find module",
   ]);
+});
+
+test("a listener that refuses anonymous queries is named, but is no obstacle", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-trial-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const file = join(dir, "iad.toml");
+  writeFileSync(
+    file,
+    `node_dir = "${dir}/node"
+cluster.name = "iad"
+gossip = { address = "127.0.0.1:18080", insecure = true }
+api = { address = "127.0.0.1:18081", access = "enforce", anonymous = "discover" }
+corrosion.address = "0.0.0.0:18082"`,
+  );
+  const output = `\n@@ ${file} 0\n${JSON.stringify({ findings: await checkAgent(file, {}) }, undefined, 2)}\n`;
+  expect(rejectionsIn(output)).toEqual([]);
+  expect(warningsIn(output)).toEqual([expect.stringMatching(/^corrosion.address: .* set api.anonymous = "read"/)]);
 });

@@ -3,7 +3,7 @@
  * dpkg and released commands, because the host may have an earlier release, or a broken one.
  */
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { agentServiceOf, DEFAULT_DIRECTORIES } from "@patina/provisioning";
+import { ANONYMOUS_CLIENTS, agentServiceOf, DEFAULT_DIRECTORIES } from "@patina/provisioning";
 import { z } from "zod";
 import {
   type DebianPackage,
@@ -135,7 +135,7 @@ function trialsOf(cluster: string): string[] {
 }
 
 const checkResult = z.object({
-  findings: z.array(z.object({ what: z.string(), level: z.string(), text: z.string() })),
+  findings: z.array(z.object({ what: z.string(), level: z.string(), text: z.string(), hint: z.string().optional() })),
 });
 /** The other findings, such as an unreachable peer, do not depend on the release. */
 const JUDGED_BY_RELEASE = ["configuration", "schema"];
@@ -143,9 +143,7 @@ const QUOTED_CHARS_MAX = 300;
 
 /** Returns what the output of `trialStep` rejects. A check that has not run to its end counts as a rejection. */
 export function rejectionsIn(output: string): string[] {
-  const trials = output.split(/^@@ /m).slice(1);
-  return trials.flatMap((trial) => {
-    const [, file = "", status, text = ""] = /^(\S+) (\d+)\n([^]*)$/.exec(trial) ?? [];
+  return trialsIn(output).flatMap(({ file, status, text }) => {
     if (file.endsWith(".toml")) return problemsIn(text) ?? unfinishedCheck(file, text);
     // `fleet init` has further rules, which a unit's own flags need not follow.
     const rejected = /--register: ((?:unknown option|option '|too many arguments).*)/.exec(text)?.[1];
@@ -153,11 +151,32 @@ export function rejectionsIn(output: string): string[] {
   });
 }
 
+/** Returns the settings that the package accepts, but under which it would refuse some clients, with their remedies. */
+export function warningsIn(output: string): string[] {
+  return trialsIn(output)
+    .flatMap(({ text }) => findingsIn(text) ?? [])
+    .filter(({ what }) => what === ANONYMOUS_CLIENTS)
+    .map(({ text, hint = "" }) => `${text}. ${hint}`.trim());
+}
+
+function trialsIn(output: string): { file: string; status: string | undefined; text: string }[] {
+  const trials = output.split(/^@@ /m).slice(1);
+  return trials.map((trial) => {
+    const [, file = "", status, text = ""] = /^(\S+) (\d+)\n([^]*)$/.exec(trial) ?? [];
+    return { file, status, text };
+  });
+}
+
 function problemsIn(text: string): string[] | undefined {
+  return findingsIn(text)
+    ?.filter((it) => it.level === "problem" && JUDGED_BY_RELEASE.includes(it.what))
+    .map((it) => it.text);
+}
+
+function findingsIn(text: string): z.infer<typeof checkResult>["findings"] | undefined {
   try {
     // Warnings may surround the document.
-    const { findings } = checkResult.parse(JSON.parse(/^\{$[^]*^\}$/m.exec(text)?.[0] ?? ""));
-    return findings.filter((it) => it.level === "problem" && JUDGED_BY_RELEASE.includes(it.what)).map((it) => it.text);
+    return checkResult.parse(JSON.parse(/^\{$[^]*^\}$/m.exec(text)?.[0] ?? "")).findings;
   } catch {
     return undefined;
   }

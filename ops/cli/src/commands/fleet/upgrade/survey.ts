@@ -15,7 +15,7 @@ import { probeAgentState } from "../../status/agents.ts";
 import { gatherClusterStatus } from "../../status/cluster.ts";
 import type { DebianPackage } from "../debian-package.ts";
 import { readOverSsh } from "../ssh.ts";
-import { hostStateIn, inspectStep, rejectionsIn, trialStep } from "./host-scripts.ts";
+import { hostStateIn, inspectStep, rejectionsIn, trialStep, warningsIn } from "./host-scripts.ts";
 import { type Agent, type ClusterState, isBlocked, isReady, type Member, reports, type Turn } from "./plan.ts";
 import type { Rejection } from "./refusals.ts";
 
@@ -160,17 +160,28 @@ function usableAgent(
   return installed.architecture === architecture ? agent : `its host needs the package for ${installed.architecture}`;
 }
 
+/** What the package's own programs say about the hosts' settings. */
+interface Verdict {
+  readonly rejections: readonly Rejection[];
+  /** Each begins with the host's address. */
+  readonly warnings: readonly string[];
+}
+
 /** Tries the package on each host that has a turn. Throws if a host fails or is lost. */
-export async function findRejections({ user, target }: Site, turns: readonly Turn[]): Promise<Rejection[]> {
+export async function tryPackage({ user, target }: Site, turns: readonly Turn[]): Promise<Verdict> {
   const addresses = [...new Set(turns.map(({ agent }) => agent.address))];
-  const tryOn = async (address: string): Promise<Rejection[]> => {
+  const tryOn = async (address: string): Promise<Verdict> => {
     const own = turns.filter(({ agent }) => agent.address === address);
     const clusters = own.map(({ agent }) => agent.cluster);
     const step = trialStep(clusters, target, !own.some(({ work }) => work.installs));
     note(`${address}: ${step.what}`);
     const output = await readOverSsh({ address }, user, step);
     if (output instanceof AppError) throw output;
-    return rejectionsIn(output).map((text) => ({ address, text }));
+    return {
+      rejections: rejectionsIn(output).map((text) => ({ address, text })),
+      warnings: warningsIn(output).map((text) => `${address}: ${text}`),
+    };
   };
-  return (await mapLimited(addresses, tryOn, CONNECTIONS_MAX)).flat();
+  const verdicts = await mapLimited(addresses, tryOn, CONNECTIONS_MAX);
+  return { rejections: verdicts.flatMap((it) => it.rejections), warnings: verdicts.flatMap((it) => it.warnings) };
 }

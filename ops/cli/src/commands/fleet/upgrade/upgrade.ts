@@ -54,7 +54,7 @@ import {
   takeTurn,
   whyNoCheckpoint,
 } from "./rollout.ts";
-import { type Cluster, findRejections, type Site, type Survey, surveyFleet } from "./survey.ts";
+import { type Cluster, type Site, type Survey, surveyFleet, tryPackage } from "./survey.ts";
 
 const WAIT_MS = 300_000;
 const IF_INTERRUPTED =
@@ -136,10 +136,10 @@ async function upgrade(path: string, flags: UpgradeFlags): Promise<void> {
   if (survey.agents.length === 0) throw noUsableHost(survey, flags);
   const turns = turnsFor(survey.agents, survey.clusters, target);
   const run: Run = { path, flags, site, survey, turns, direction: directionOf(survey.agents, target) };
-  if (turns.length > 0) await assertAllowed(run);
+  const warnings = turns.length > 0 ? await checkAllowed(run) : [];
   const progress: Progress = { checkpoints: [], outcomes: new Map() };
   if (turns.length > 0 || flags.dryRun === true) {
-    if (!(await confirmOrReportDryRun(flags, planOf(run)))) return;
+    if (!(await confirmOrReportDryRun(flags, planOf(run, warnings)))) return;
     await recorded(run, async () => carryOut(run, progress)).catch((thrown: unknown) => {
       report(run, progress);
       throw thrown;
@@ -181,8 +181,8 @@ function throwIfRefused(refusal: AppError | undefined): void {
   if (refusal !== undefined) throw refusal;
 }
 
-/** Throws `upgrade-refused`. The package is tried on the hosts last, because that is slow. */
-async function assertAllowed(run: Run): Promise<void> {
+/** Throws `upgrade-refused`, or returns warnings. The package is tried on the hosts last, because that is slow. */
+async function checkAllowed(run: Run): Promise<readonly string[]> {
   const { site, survey, turns } = run;
   const { agents, clusters } = survey;
   const { target } = site;
@@ -193,7 +193,9 @@ async function assertAllowed(run: Run): Promise<void> {
       ...clusters.map((cluster) => lastHealthyAgent(turns, cluster)),
     ]),
   );
-  throwIfRefused(combined([rejectedSettings(await findRejections(site, turns), target)]));
+  const { rejections, warnings } = await tryPackage(site, turns);
+  throwIfRefused(combined([rejectedSettings(rejections, target)]));
+  return warnings;
 }
 
 /** The first survey decides, because the restore goes on as soon as the first agents have the repair. */
@@ -210,7 +212,7 @@ function subjectOf({ direction, site: { target } }: Run): string {
   return direction === "replace" ? `switch to this build of ${target.version}` : `${direction} to ${target.version}`;
 }
 
-function planOf(run: Run): string[] {
+function planOf(run: Run, warnings: readonly string[]): string[] {
   const { survey, turns } = run;
   const checkpoints = changedClusters(run).map((it) => {
     const obstacle = whyNoCheckpoint(it, run.flags.withoutCheckpoint);
@@ -226,6 +228,7 @@ function planOf(run: Run): string[] {
     ...checkpoints,
     ...turnLines(turns, survey.clusters),
     ...survey.skipped.map(({ cluster, name, reason }) => `skip ${name} of ${cluster}: ${reason}`),
+    ...warnings.map((text) => `refuse some clients of ${text}`),
   ];
 }
 

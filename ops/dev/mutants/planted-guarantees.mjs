@@ -16,9 +16,9 @@ export const PLANTED_GUARANTEES = [
   },
   {
     name: "tokens: the default token goes to every discovered cluster",
-    file: "ops/cli/src/contexts/token-cluster.ts",
-    from: "limitDefaultToken(candidates.slice(0, 1));",
-    to: 'limitDefaultToken("any");',
+    file: "packages/operator/src/caller.ts",
+    from: "isDefaultTokenOf(cluster, env) ?? cluster === namedCluster;",
+    to: "true;",
     test: "ops/e2e/src/security/token-destinations.slow.test.ts",
   },
   {

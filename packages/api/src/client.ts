@@ -38,6 +38,7 @@ import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./
 import { identifiedFetch, type Sign } from "./client-fetch.ts";
 import { deadlineSignal } from "./deadline.ts";
 
+export { isTokenOf } from "./access/token-text.ts";
 export { LongNumber } from "./bodies/exact-json.ts";
 export { assertJsonWithinLimits } from "./bodies/json-limits.ts";
 export { isUntrusted } from "./client-errors.ts";

@@ -3,13 +3,13 @@
  * and another cluster's agent could misuse it, so each request gets the credential of its URL's cluster. Credentials
  * come from the environment, because they belong to the user (the "caller") rather than to the fleet:
  *
- *   PATINA_TOKEN              the default token, for the cluster that the command names
+ *   PATINA_TOKEN              the default token, for the cluster that its text or else the command names
  *   PATINA_TOKEN_<CLUSTER>    the token for one region or GLOBAL, which takes precedence
  *   PATINA_IDENTITY           a directory with one certificate per cluster, from `patina tls client`
  *   PATINA_CA                 additional CA certificates to trust for HTTPS
  */
 import { X509Certificate } from "node:crypto";
-import { expectedNameAt, type Identity, useIdentity } from "@patina/api/client";
+import { expectedNameAt, type Identity, isTokenOf, useIdentity } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { clientNameOf, clientUri, type KeyPair, sharedNameOf, signIdentity } from "@patina/security";
@@ -26,9 +26,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
  */
 const SIGN_EVERY_MS = 5000;
 
-/** The clusters that may be sent PATINA_TOKEN. `any` is only for commands that discover no clusters. */
-let defaultTokenScope: readonly string[] | "any" = "any";
-const defaultTokenRecipients = new Set<string>();
+/** The cluster for which the user means PATINA_TOKEN. It gets the token unless the token's text contradicts that. */
+let namedCluster: string | undefined;
 const printedWarnings = new Set<string>();
 
 /**
@@ -64,13 +63,18 @@ export function useOnlySockets(): void {
   });
 }
 
-export function limitDefaultToken(clusters: readonly string[] | "any"): void {
-  defaultTokenScope = clusters;
+export function nameClusterOfDefaultToken(cluster: string | undefined): void {
+  namedCluster = cluster;
 }
 
 /** Whether PATINA_TOKEN is set, and the cluster has no variable of its own. */
 export function wouldUseDefaultToken(cluster: string, env: Environment): boolean {
   return env[tokenVariableOf(cluster)] === undefined && (env["PATINA_TOKEN"] ?? "") !== "";
+}
+
+/** Whether PATINA_TOKEN was created in this cluster. Undefined if its text does not tell. */
+export function isDefaultTokenOf(cluster: string, env: Environment): boolean | undefined {
+  return isTokenOf(cluster, env["PATINA_TOKEN"]?.trim() ?? "");
 }
 
 export function tokenVariableOf(cluster: string): string {
@@ -95,7 +99,7 @@ function callerIn(env: Environment): Identity | undefined {
       // Commands call `/livez` to learn what is at an address, so the server may be anybody.
       if (cluster === undefined || path === API.getLiveness.path) return undefined;
       const token = tokenFor(cluster, env);
-      if (token !== undefined && wouldUseDefaultToken(cluster, env)) warnAtSecondRecipient(cluster);
+      if (token === undefined && wouldUseDefaultToken(cluster, env)) warnIfWithheldUnexpectedly(cluster, env);
       const header = token === undefined ? await signHeader(cluster, url) : `Bearer ${token}`;
       if (header !== undefined) warnIfUnencrypted(url);
       return header;
@@ -103,12 +107,17 @@ function callerIn(env: Environment): Identity | undefined {
   };
 }
 
-function warnAtSecondRecipient(cluster: string): void {
-  if (defaultTokenRecipients.add(cluster).size === 1) return;
-  warnOnce(
-    "recipients",
-    "PATINA_TOKEN is being sent to several of the listed clusters, although it is valid in only one. Name the cluster in the variable, as in PATINA_TOKEN_IAD or PATINA_TOKEN_GLOBAL.",
-  );
+function warnIfWithheldUnexpectedly(cluster: string, env: Environment): void {
+  if (cluster === namedCluster)
+    warnOnce(
+      "other cluster",
+      `PATINA_TOKEN is not sent to ${cluster}, because it was created in another cluster. Put a token of ${cluster} into ${tokenVariableOf(cluster)}.`,
+    );
+  else if (namedCluster === undefined && isDefaultTokenOf(cluster, env) === undefined)
+    warnOnce(
+      "no cluster",
+      "PATINA_TOKEN is not used, because this command does not name its cluster. Name the cluster in the variable, as in PATINA_TOKEN_IAD or PATINA_TOKEN_GLOBAL.",
+    );
 }
 
 /** Loopback is exempt, because it leads to this host's agent or to a tunnel. */
@@ -180,7 +189,7 @@ export function authoritiesOfCaller(env: Environment): string {
 }
 
 function tokenFor(cluster: string, env: Environment): string | undefined {
-  const mayGetDefault = defaultTokenScope === "any" || defaultTokenScope.includes(cluster);
+  const mayGetDefault = isDefaultTokenOf(cluster, env) ?? cluster === namedCluster;
   const token = env[tokenVariableOf(cluster)] ?? (mayGetDefault ? env["PATINA_TOKEN"] : undefined);
   return token === "" ? undefined : token;
 }

@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
-import { rememberClusterOfUrl, useCaller } from "@patina/operator";
+import { nameClusterOfDefaultToken, rememberClusterOfUrl, useCaller } from "@patina/operator";
 import {
   ConsulApi,
   keepClusterRegistered,
@@ -179,6 +179,7 @@ async function identify(client: PatinaClient, address: string | undefined): Prom
   useCaller({ regions: {}, global: [] }, process.env, client.url);
   const { cluster: region } = await client.call(API.getLiveness);
   rememberClusterOfUrl(client.url, region);
+  nameClusterOfDefaultToken(region);
   const { self: worker } = (await client.callIfRouteExists(API.listWorkers)) ?? {};
   if (worker === undefined) throw notRegionalAgentError(client, "Name this worker's own agent.");
   const text = address ?? (await client.call(API.listMembers)).self.address;
@@ -271,6 +272,7 @@ function parseAgentUrls(list: string): string[] {
 async function identifyRegion(client: PatinaClient, agents: readonly string[]): Promise<string> {
   const region = await regionAt(client, agents.length);
   for (const agent of agents) rememberClusterOfUrl(agent, region); // The region determines which credential is sent.
+  nameClusterOfDefaultToken(region);
   // Only a worker's agent reports a worker name as `self`.
   if ((await client.callIfRouteExists(API.listWorkers))?.self === undefined)
     throw notRegionalAgentError(client, "Name agents of the cluster's region.");

@@ -68,7 +68,7 @@ async function create(options: CreateOptions): Promise<void> {
   const operatorKeys = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
   const made = await (operatorKeys === undefined
     ? client.call(API.createToken, { body })
-    : createSigned(client, body, operatorKeys));
+    : createSigned(client, clusterOf(options), body, operatorKeys));
   print(output, made, () => `${made.token}\n`);
   if (output === "table")
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
@@ -81,10 +81,11 @@ async function create(options: CreateOptions): Promise<void> {
  */
 async function createSigned(
   client: PatinaClient,
+  cluster: string,
   wanted: Arguments<typeof API.createToken>["body"],
   operatorKeys: KeyPair,
 ): Promise<TokenDocument> {
-  const { id, token } = newTokenText(newBytes);
+  const { id, token } = newTokenText(cluster, newBytes);
   const hash = hashOf(token);
   const nowMs = Math.floor(systemNow().wallMs);
   const grant = signGrant(operatorKeys, { id, hash, expiresMs: nowMs + wanted.expires_in_seconds * 1000 }, nowMs);

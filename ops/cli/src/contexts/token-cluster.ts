@@ -1,13 +1,19 @@
 /**
- * Decides which cluster gets PATINA_TOKEN. A token is valid in one cluster, but its text does not say in which. The
- * only candidates are therefore the clusters that the user has named: that of the entry agent in `--addr`, and the
- * `selected` one in `--region` or `--global`. A cluster with a variable of its own is no candidate.
+ * Decides for which cluster the user means PATINA_TOKEN. That cluster alone gets a token whose text names none. The
+ * only candidates are the clusters that the user has named: that of the entry agent in `--addr`, the `selected` one in
+ * `--region` or `--global`, and the only one in a fleet file. A cluster with a variable of its own is no candidate.
  */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { isUnreachable, limitDefaultToken, wouldUseDefaultToken } from "@patina/operator";
-import { note } from "../output.ts";
+import {
+  type Fleet,
+  GLOBAL_CLUSTER,
+  isDefaultTokenOf,
+  isUnreachable,
+  nameClusterOfDefaultToken,
+  wouldUseDefaultToken,
+} from "@patina/operator";
 
 export interface EntryCluster {
   readonly name: string;
@@ -15,9 +21,10 @@ export interface EntryCluster {
   readonly apis: readonly string[];
 }
 
-/** Unless a cluster is selected, the user has named all clusters of a fleet file alike. */
-export function bindTokenForListedFleet(selected: string | undefined): void {
-  limitDefaultToken(isCandidate(selected) ? [selected] : "any");
+export function bindTokenForListedFleet({ regions, global }: Fleet, selected: string | undefined): void {
+  const listed = [...Object.keys(regions), ...(global.length === 0 ? [] : [GLOBAL_CLUSTER])];
+  const named = selected ?? (listed.length === 1 ? listed[0] : undefined);
+  nameClusterOfDefaultToken(isCandidate(named) ? named : undefined);
 }
 
 export async function bindTokenForDiscovery(
@@ -26,13 +33,12 @@ export async function bindTokenForDiscovery(
   timeoutMs: number,
 ): Promise<void> {
   const candidates = [...new Set([entry?.name, selected])].filter(isCandidate);
-  // If the entry cluster checks tokens, the command can only work if the token is that cluster's.
-  if (candidates.length > 1 && !(await checksTokens(entry?.apis ?? [], timeoutMs))) candidates.shift();
-  limitDefaultToken(candidates.slice(0, 1));
-  if (candidates.length === 0 && (process.env["PATINA_TOKEN"] ?? "") !== "")
-    note(
-      "PATINA_TOKEN is not used, because this command does not name its cluster. Name the cluster in the variable, as in PATINA_TOKEN_IAD or PATINA_TOKEN_GLOBAL.",
-    );
+  if (entry !== undefined && candidates.length > 1) {
+    // If the entry cluster checks tokens, the command can only work if the token is that cluster's.
+    const isForEntry = isDefaultTokenOf(entry.name, process.env) ?? (await checksTokens(entry.apis, timeoutMs));
+    if (!isForEntry) candidates.shift();
+  }
+  nameClusterOfDefaultToken(candidates[0]);
 }
 
 function isCandidate(cluster: string | undefined): cluster is string {

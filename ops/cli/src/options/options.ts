@@ -101,9 +101,10 @@ export async function loadSpecifiedFleet(options: FleetOptions): Promise<Fleet |
   const context = fleet === undefined && addr === undefined ? selectedContext(hasLocalFleet()) : undefined;
   const agentUrl = fleet === undefined ? (addr ?? context?.url) : undefined;
   if (fleet === undefined && agentUrl === undefined && !hasLocalFleet()) return undefined;
-  const selected = options.global === true || options.worksAtRouters === true ? GLOBAL_CLUSTER : options.region;
-  if (agentUrl === undefined) bindTokenForListedFleet(selected);
+  const region = options.worksAtRouters === true ? undefined : options.region;
+  const selected = options.global === true ? GLOBAL_CLUSTER : region;
   const found = agentUrl === undefined ? await fleetInFiles(fleet) : await discoverFleet(agentUrl, selected);
+  if (agentUrl === undefined) bindTokenForListedFleet(found, selected);
   const location = agentUrl ?? resolve(fleet ?? DEFAULT_DIR);
   setTargetFleet(context === undefined ? location : `${context.name} (${location})`);
   useCaller(found, process.env, agentUrl);

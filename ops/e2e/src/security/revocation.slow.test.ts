@@ -123,7 +123,7 @@ test("status says that it could not check a cluster that refuses its token", asy
     ...fleet.env,
     PATINA_ADDR: undefined,
     PATINA_FLEET: listed,
-    PATINA_TOKEN: await fleet.token("iad", "read"),
+    PATINA_TOKEN_GLOBAL: await fleet.token("iad", "read"),
   };
   let stdout = "";
   await until("the agents answer within the command's deadline", async () => {

@@ -1,10 +1,15 @@
 /** Where the command sends a token. The later tests stop the router, and record what arrives at its address. */
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
+import { hashOf } from "@patina/api";
+import { must } from "@patina/base";
 import { API } from "@patina/contract";
+import { certificateFor } from "@patina/operator";
+import { signGrant } from "@patina/security";
 import { type CommandResult, Fleet, type Host, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { agentsIn } from "../testing/fleets.ts";
@@ -17,18 +22,37 @@ let worker: Host;
 let router: Host;
 let regionToken: string;
 let globalToken: string;
+/** A valid token of the region whose text names no cluster, as 0.7.0 creates them. */
+let unmarkedToken: string;
 let authorities: string;
 
 beforeAll(async () => {
   fleet = await Fleet.start({ hosts: { global: 1, iad: 1 }, machines: 0 });
   [worker, router] = [fleet.host("iad-1"), fleet.host("global-1")];
   [regionToken, globalToken] = await Promise.all([fleet.token("iad", "read"), fleet.token("global", "read")]);
+  unmarkedToken = await createUnmarkedToken();
   const certificates = fleet.clusters.map((it) => readFileSync(join(fleet.authority(it), "ca.crt"), "utf8"));
   authorities = fileIn(fleet, "authorities.crt", certificates.join(""));
   await untilPublished(worker.api);
 });
 
 afterAll(async () => fleet.stop());
+
+async function createUnmarkedToken(): Promise<string> {
+  const id = randomBytes(8).toString("hex");
+  const token = `patina_${id}_${randomBytes(32).toString("base64url")}`;
+  const [hash, nowMs, seconds] = [hashOf(token), Date.now(), 3600];
+  const keys = must(certificateFor({ regions: {}, global: [], identity: fleet.identity }, "iad", {}), "a certificate");
+  const grant = signGrant(keys, { id, hash, expiresMs: nowMs + seconds * 1000 }, nowMs);
+  const body = {
+    right: "read",
+    name: "unmarked",
+    expires_in_seconds: seconds,
+    signed: { id, hash, ...grant },
+  } as const;
+  await worker.client.call(API.createToken, { body });
+  return token;
+}
 
 async function untilPublished(api: string): Promise<void> {
   await until(`the router lists ${api}`, async () =>
@@ -74,22 +98,29 @@ test("the routers' token reaches no worker, even with --region", async () => {
 
 test("a region's token works through a router that has its own token, or needs none, or is down", async () => {
   const args = [...QUERY, "--addr", router.api];
-  await outputOf(patina(args, { PATINA_TOKEN_GLOBAL: globalToken }));
+  const withEachToken = async (env: Record<string, string>): Promise<void> => {
+    for (const token of [regionToken, unmarkedToken]) await outputOf(patina(args, { ...env, PATINA_TOKEN: token }));
+  };
+  await withEachToken({ PATINA_TOKEN_GLOBAL: globalToken });
   router.configure({ "api.access": "open" });
   await router.restart();
   await untilPublished(worker.api);
   const remembering = { XDG_CONFIG_HOME: join(fleet.dir, "remembering") };
-  await outputOf(patina(args, remembering));
+  await withEachToken(remembering);
   await router.stop();
-  await outputOf(patina(args, remembering));
+  await withEachToken(remembering);
 });
 
-test("a region's token reaches no router that is discovered, or listed beside the selected region", async () => {
+test("a region's token reaches no router that is discovered, listed or named", async () => {
   const seen = await recordAtRouter();
-  await outputOf(patina([...QUERY, "--addr", worker.api]));
-  await patina(["status", "--addr", worker.api]);
   const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
-  await patina(["region", "drain", "--region", "iad", "--dry-run", "--fleet", listed]);
+  for (const env of [{ PATINA_TOKEN: regionToken }, { PATINA_TOKEN: unmarkedToken }]) {
+    await outputOf(patina([...QUERY, "--addr", worker.api], env));
+    await patina(["status", "--addr", worker.api], env);
+    await patina(["status", "--fleet", listed], env);
+    await patina(["region", "drain", "--region", "iad", "--dry-run", "--fleet", listed], env);
+  }
+  expect((await patina(["members", "--global", "--fleet", listed])).stderr).toContain("created in another cluster");
   expect([...seen]).toEqual([undefined]);
 });
 

@@ -17,7 +17,7 @@ const APP_CHARS_MAX = 200;
 
 const HINTS = {
   "credential-missing":
-    "Send `Authorization: Bearer TOKEN`. `patina token create --region REGION --right read` makes tokens. The patina command sends PATINA_TOKEN only to the cluster that you name, so set a variable such as PATINA_TOKEN_IAD or PATINA_TOKEN_GLOBAL for any other.",
+    "Send `Authorization: Bearer TOKEN`. `patina token create --region REGION --right read` makes tokens. The patina command sends PATINA_TOKEN only to the cluster that it is for, so set a variable such as PATINA_TOKEN_IAD or PATINA_TOKEN_GLOBAL for any other.",
   "credential-refused":
     "Make a new token with `patina token create --region REGION --right read`, or renew the certificate. To accept members of another cluster, an agent needs that cluster's ca.crt in borders.authorities or api.authorities.",
   "right-missing": "Use a token or a certificate with this permission.",

@@ -89,7 +89,7 @@ export class Tokens implements TokensPort {
   async create(request: TokenRequest, caller: Caller): ReturnType<TokensPort["create"]> {
     const { rules, host, commit } = this.#parts;
     const { name, right, apps, expires_in_seconds: seconds, signed } = request;
-    const { id, hash, token } = secretFor(signed);
+    const { id, hash, token } = secretFor(signed, rules.cluster);
     const at = signed?.at ?? Math.floor(rules.wallMs());
     // The caller's `ids` name its own credential and that credential's issuers.
     const issuers = limitIssuers(caller.ids ?? [host.id]);
@@ -195,8 +195,11 @@ export class Tokens implements TokensPort {
 }
 
 /** Generates a new token's secret text, unless an operator has done so and has sent only its id and its hash. */
-function secretFor(signed: TokenRequest["signed"]): { id: string; hash: string; token: string | undefined } {
+function secretFor(
+  signed: TokenRequest["signed"],
+  cluster: string,
+): { id: string; hash: string; token: string | undefined } {
   if (signed !== undefined) return { id: signed.id, hash: signed.hash, token: undefined };
-  const { id, token } = newTokenText(newBytes);
+  const { id, token } = newTokenText(cluster, newBytes);
   return { id, hash: hashOf(token), token };
 }

@@ -8,7 +8,13 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findFleetAgent, isUnreachable, rememberClusterOfUrl, useCaller } from "@patina/operator";
+import {
+  findFleetAgent,
+  isUnreachable,
+  nameClusterOfDefaultToken,
+  rememberClusterOfUrl,
+  useCaller,
+} from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { localAgent } from "../../contexts/local-agent.ts";
 import { isOnTerminal } from "../../operations/destructive.ts";
@@ -123,5 +129,6 @@ async function connectToLocalAgent({ agent }: Flags): Promise<PatinaClient> {
   useCaller({ regions: {}, global: [] }, process.env, client.url);
   const { cluster } = await client.call(API.getLiveness);
   rememberClusterOfUrl(client.url, cluster); // The cluster determines which credential is sent.
+  nameClusterOfDefaultToken(cluster);
   return client;
 }

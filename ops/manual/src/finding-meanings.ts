@@ -105,6 +105,7 @@ export const MEANINGS: Readonly<Record<string, Partial<Record<FindingName, strin
     "shut-out": "According to the object store, the host has been revoked or has missed a rotation.",
     "revoked-agent": "An agent is still running after being revoked.",
     "open-api": "Any host that can reach the API can change data.",
+    "dns-refused": "The DNS server has refused a caller within ten minutes, or cannot use the fleet's file of callers.",
     "open-listener": "Any host that can reach a listener other than the API can use it without a credential.",
   },
   "Limits of the command's view": {

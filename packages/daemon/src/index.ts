@@ -17,7 +17,7 @@ export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.ts";
 export { Maintenance } from "./maintenance/maintenance.ts";
 export { readSchema, releaseVersion, runProgram } from "./program.ts";
 export type { Hosting } from "./switch/agent-process.ts";
-export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.ts";
+export { dnsCallersPathOf, enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.ts";
 export { askForSigners, callSigner, type SignerCall } from "./security/signer-client.ts";
 export { checkFeatureFiles, type Feature, sectionsOf } from "./feature.ts";
 export { Frontend } from "./listeners/frontend.ts";

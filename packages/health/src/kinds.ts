@@ -210,6 +210,8 @@ const OTHERS = {
   "unchecked-cluster":   ["warning", "rejects your credential", "Use a credential with read permission for that cluster", "guide/operate/security.md#who-may-call-the-api", UNKNOWN],
   "unreached-agents":    ["warning", "has agents that this command cannot reach", "For a direct view, run `patina status` with a credential inside the fleet's network", "guide/operate/install.md", UNKNOWN],
   "partial-view":        ["note", "was not checked", "Ask a router with --addr, or declare a single region standalone", "guide/operate/troubleshooting.md#a-command-or-a-write-fails", UNKNOWN],
+  "dns-refused":         ["warning", "refuses some DNS callers", "Allow those callers, or block them with a firewall", "guide/operate/security.md#who-may-query-the-dns",
+                          "Those callers cannot resolve apps at this agent"],
   "old-release":         ["warning", "runs an unsupported release", "Upgrade Patina on that host, and restart its agent", "guide/operate/upgrading.md#from-an-older-release",
                           "Traffic may be affected, because that release is not supported beside this one"],
   unnamed:               ["warning", "reports a fault", "Follow the advice in the agent's message", "guide/operate/monitoring.md#findings",

@@ -115,6 +115,7 @@ const issuedFields = () => ({
   routers: z.string().describe("The CA certificates of the global tier."),
   signers: z.array(z.url({ protocol: /^https$/ })).min(1),
   checkpoint_key: z.string().optional().describe("The key file of a signed or encrypted checkpoint store."),
+  dns_callers: z.string().optional().describe("The file of allowed DNS callers, if the fleet restricts them."),
 });
 
 export const accessRoutes = declare({

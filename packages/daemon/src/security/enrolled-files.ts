@@ -6,10 +6,11 @@
  *   member.key               created by the host. It never leaves the host, and never changes
  *   member.crt · ca.crt · keyring.json · routers/global.crt   from a signer
  *   checkpoint-<id>.json     from a signer, if the checkpoint store has a key
+ *   dns-callers.txt          from a signer, if the fleet restricts its DNS
  *   signers.json             the URLs of the signers
  */
 import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { Api, GivenAnswer } from "@patina/contract";
 import { keyFileNameIn } from "@patina/backup";
 import { authoritiesIn, parseCredentials, parseKeyring, type SecurityPaths } from "@patina/security";
@@ -33,11 +34,19 @@ export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: 
 }
 
 /**
+ * Returns where any host has the fleet's list of DNS callers, whose presence restricts the DNS. The list is a file beside
+ * the keys and not a setting, so that it can change without a restart, and because 0.7.0 rejects unknown settings.
+ */
+export function dnsCallersPathOf({ ca }: Pick<SecurityPaths, "ca">): string {
+  return join(dirname(ca), "dns-callers.txt");
+}
+
+/**
  * Writes the files from a signer's response. If the agent could not start with them and its private `key`, it throws
  * `config-invalid` and writes nothing.
  */
 export function storeIssued(dir: string, issued: Issued, key: string): void {
-  const { certificate, ca, keyring, routers, signers, checkpoint_key: storeKey } = issued;
+  const { certificate, ca, keyring, routers, signers, checkpoint_key: storeKey, dns_callers: dnsCallers } = issued;
   // These calls only validate: each throws if its part of the response is unusable.
   parseCredentials({ ca, certificate, key });
   parseKeyring(keyring, "the signer's keyring");
@@ -56,6 +65,7 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   writeIfChanged(writePublic, join(paths.routers, "global.crt"), routers);
   writeIfChanged(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
   if (storeKey !== undefined) writeIfChanged(writeSecret, join(dir, storeKeyFile), storeKey);
+  if (dnsCallers !== undefined) writeIfChanged(writePublic, dnsCallersPathOf(paths), dnsCallers);
   // The keyring comes last. During a rotation, a host that reports the new gossip key counts as having all new files.
   writeIfChanged(writeSecret, paths.keyring, keyring);
 }

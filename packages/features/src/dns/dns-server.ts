@@ -27,6 +27,8 @@ import {
 
 export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
   readonly address: string;
+  /** Whether the server answers the client at this IP address. */
+  readonly admits: (client: string) => boolean;
   /** Reports an internal error that left a query unanswered. The client will retry. */
   readonly onFault: (thrown: unknown) => void;
 }
@@ -81,8 +83,7 @@ export class DnsServer {
     const server = new DnsServer(options);
     const { host, port } = parseAddress(options.address);
     try {
-      const onConnection = (socket: Socket): void =>
-        serveConnection(socket, (message, caller) => server.#onMessage(message, caller));
+      const onConnection = (socket: Socket): void => server.#onConnection(socket);
       const protocol = { onConnection, connectionsMax: CONNECTIONS_MAX, lastAnswersMs: 0 };
       server.#tcpPort = await openPort({ host, port }, protocol, { onError: options.onFault });
       await server.#udpSockets.bind(port, host);
@@ -98,6 +99,13 @@ export class DnsServer {
     this.#delayed.close();
     this.#responder.close();
     await Promise.all([this.#udpSockets.close(), this.#tcpPort?.close()]);
+  }
+
+  #onConnection(socket: Socket): void {
+    const { remoteAddress } = socket;
+    // Strangers get no reply, because they could occupy all connections while the server waited for their queries.
+    if (remoteAddress === undefined || !this.#options.admits(unmapped(remoteAddress))) socket.destroy();
+    else serveConnection(socket, (message, caller) => this.#onMessage(message, caller));
   }
 
   #onDatagram(message: Buffer, { address, port }: RemoteInfo, socket: UdpSocket): void {
@@ -116,7 +124,8 @@ export class DnsServer {
       const { names } = this.#responder;
       names.applyPendingUpdates();
       const query = isQuery ? readQuery(message) : undefined;
-      if (query !== undefined) this.#replyOrHold({ query, caller, waits: 0 });
+      if (query !== undefined && this.#options.admits(caller.client)) this.#replyOrHold({ query, caller, waits: 0 });
+      else if (query !== undefined) caller.send(encodeReply(query, { code: CODE.REFUSED }));
       else if (!names.isMainThreadStalled())
         caller.send(encodeHeaderOnlyReply(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
     } catch (thrown) {

@@ -95,6 +95,7 @@ async function withoutMainThread() {
   const [{ port1: main, port2: port }, at] = [new MessageChannel(), await freePorts()];
   const seen = { nowMs: 0, messages: [] as ToMainThread[], codes: [] as number[] };
   const server = await DnsServer.start({
+    admits: () => true,
     address: `127.0.0.1:${at}`,
     config: { domain: DOMAIN, ttlSeconds: 5, rules: defaultEndpointRules, recordsMax: 16 },
     port,

@@ -10,6 +10,7 @@ import { everySeconds, type Stop } from "@patina/system";
 import type { OwnLists } from "../context.ts";
 import { type Lookup, lookUpInTurn, type LookupTurn } from "../host-names.ts";
 import type { AddressRewriter } from "../own-name.ts";
+import type { CallerList } from "./caller-filter.ts";
 import { NamePublisher, type PublisherOptions } from "./name-publisher.ts";
 import {
   type DnsThreadData,
@@ -25,11 +26,13 @@ import type { Bytes } from "./wire.ts";
 interface DnsThreadOptions extends Pick<DnsThreadData, "address" | "config"> {
   /** Overrides the path of the thread's compiled entry point, for callers that run from the TypeScript sources. */
   readonly program?: URL;
+  readonly callers?: CallerList;
 }
 
 export interface DnsAgent extends Omit<MainThreadChannelOptions, "rules"> {
   /** Whether an operator has switched DNS off. */
   readonly isOff: () => boolean;
+  readonly onRefused?: (addresses: readonly string[]) => void;
 }
 
 /** The thread outlasts an agent. While none is attached, it serves its cache, and other queries wait. */
@@ -38,6 +41,7 @@ export interface DnsThread {
   attach(agent: DnsAgent): Stop;
   /** Call this when the result of the agent's `isOff` may have changed. */
   syncOffSwitch(): void;
+  setCallers(list: CallerList): void;
   /** Returns how many machines were left out of responses for lack of room since the last call. */
   takeOmittedMachineCount(): number;
   close(): Promise<void>;
@@ -52,14 +56,14 @@ const CATCH_UP_CHECK_EVERY_MS = 20;
 
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
-  const { address, config, program = new URL("./dns.worker.ts", import.meta.url) } = options;
+  const { address, config, callers, program = new URL("./dns.worker.ts", import.meta.url) } = options;
   const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
   let latest: DnsAgent | undefined;
   const syncOffSwitch = (): void => void Atomics.store(isOff, 0, Number(latest?.isOff() === true));
 
   const { port1, port2: port } = new MessageChannel();
-  const workerData: DnsThreadData = { address, config, port, isOff, leftOut };
+  const workerData: DnsThreadData = { address, config, callers, port, isOff, leftOut };
   // There is deliberately no "error" listener. If the thread crashes, the process exits, and its service manager
   // restarts it.
   const worker = new Worker(program, { workerData, transferList: [port], resourceLimits: RESOURCE_LIMITS });
@@ -70,6 +74,7 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
   };
   worker.on("message", (event: DnsThreadEvent) => {
     if (event.kind === "fault") latest?.onFault(event.message);
+    else if (event.kind === "refused") latest?.onRefused?.(event.addresses);
   });
   try {
     // The thread's first message says whether it could listen.
@@ -87,6 +92,7 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
       return channel.attach({ ...agent, rules: config.rules });
     },
     syncOffSwitch,
+    setCallers: (list) => worker.postMessage(list),
     takeOmittedMachineCount: () => Number(Atomics.exchange(leftOut, 0, 0n)),
     close,
   };

@@ -6,15 +6,19 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { asAppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
+import { CallerGate, type CallerList } from "./caller-filter.ts";
 import { DnsServer } from "./dns-server.ts";
 import type { DnsThreadData, DnsThreadEvent } from "./protocol.ts";
 
-const { isOff, leftOut, ...setup } = workerData as DnsThreadData;
+const { isOff, leftOut, callers, ...setup } = workerData as DnsThreadData;
 const tell = (event: DnsThreadEvent): void => parentPort?.postMessage(event);
+const gate = new CallerGate(callers, (addresses) => tell({ kind: "refused", addresses }));
+parentPort?.on("message", (list: CallerList) => gate.replace(list));
 
 try {
   await DnsServer.start({
     ...setup,
+    admits: gate.admits,
     nowMs: monotonicMs,
     isOff: () => Atomics.load(isOff, 0) === 1,
     onLeftOut: (machines) => Atomics.add(leftOut, 0, BigInt(machines)),

@@ -7,6 +7,7 @@ import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode } from "@patina/base";
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import type { LookupTurn } from "../host-names.ts";
+import type { CallerList } from "./caller-filter.ts";
 import type { Weighted } from "./weights.ts";
 import type { Bytes, Query } from "./wire.ts";
 
@@ -107,6 +108,8 @@ export interface DnsThreadData {
   readonly address: string;
   readonly config: DnsConfig;
   readonly port: MessagePort;
+  /** Each later list is posted to the thread itself, because the port's messages belong to one agent at a time. */
+  readonly callers: CallerList;
   /** One cell of shared memory that is 1 while DNS is switched off, so that switching needs no message. */
   readonly isOff: Int32Array;
   /**
@@ -115,7 +118,7 @@ export interface DnsThreadData {
   readonly leftOut: BigUint64Array;
 }
 
-/** The DNS thread's reports of its startup result and of later internal errors. */
+/** The DNS thread's reports of its startup result, of later internal errors, and of refused callers. */
 export type DnsThreadEvent =
   | { readonly kind: "listening" }
   | {
@@ -124,7 +127,8 @@ export type DnsThreadEvent =
       readonly message: string;
       readonly hint: string | undefined;
     }
-  | { readonly kind: "fault"; readonly message: string };
+  | { readonly kind: "fault"; readonly message: string }
+  | { readonly kind: "refused"; readonly addresses: readonly string[] };
 
 /**
  * Returns the cache key for a name whose case matters. Other names use their lower-case form as the key. The two cannot

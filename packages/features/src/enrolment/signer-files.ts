@@ -3,10 +3,11 @@
  * fleet file with the operator's list of hosts (`machines`), and the keys that it hands out with each certificate.
  * They are read again for every request.
  */
+import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import type { DaemonConfig, Issued } from "@patina/daemon";
+import { type DaemonConfig, dnsCallersPathOf, type Issued } from "@patina/daemon";
 import { type Authority, openAuthorityFile, readSecret } from "@patina/security";
 import { z } from "zod";
 
@@ -56,7 +57,10 @@ export async function readSignerFiles({ gossip, api, cluster }: DaemonConfig, pa
     const signers = fleet.machines.flatMap((each) =>
       each.cluster === cluster.name && each.signer === true ? each.api : [],
     );
-    return { authority, fleet, keys: { ca, keyring, routers, signers, checkpoint_key: fleet.checkpoint_key } };
+    const callersPath = dnsCallersPathOf(gossip.tls);
+    const callers = existsSync(callersPath) ? await readFile(callersPath, "utf8") : undefined;
+    const keys = { ca, keyring, routers, signers, checkpoint_key: fleet.checkpoint_key, dns_callers: callers };
+    return { authority, fleet, keys };
   } catch (cause) {
     throw new AppError("config-invalid", `the signer cannot use its files: ${messageOf(cause)}`, { cause, hint });
   }

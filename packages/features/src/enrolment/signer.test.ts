@@ -1,10 +1,12 @@
 /** The requests that a running signer rejects. */
 import { createPublicKey } from "node:crypto";
-import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
+import { API } from "@patina/contract";
+import { dnsCallersPathOf, enrolledPaths, storeIssued } from "@patina/daemon";
 import { WholeAgent } from "@patina/daemon/testing";
 import {
   createMemberKey,
@@ -92,4 +94,21 @@ test.each([
   expect(await post("https", "/v1/renewals", "", pair)).toContain("patina workers resume w --region iad");
   await daemon.write({ kind: "rows", rows: [orders.buildCancellation("w", "removal", daemon.now().wallMs)] });
   expect(await post("https", "/v1/renewals", "", pair)).toContain("200 OK");
+});
+
+test("an enrolled host gets the signer's list of DNS callers, and keeps it if a signer has none", async () => {
+  const pair = await issuer.pair(signers, { node: "0b".repeat(16), hosts: [host], forMs: HOUR_MS });
+  const [atSigner, dir] = [join(agent.dir, "dns-callers.txt"), join(agent.dir, "enrolled")];
+  const renew = async (): Promise<string> => {
+    const response = await post("https", "/v1/renewals", "", pair);
+    const issued = API.renew.answer().parse(JSON.parse(/\{[^]*\}/.exec(response)?.[0] ?? ""));
+    storeIssued(dir, issued, pair.key);
+    return readFileSync(dnsCallersPathOf(enrolledPaths(dir)), "utf8");
+  };
+  const signer = { cluster: "iad", name: "iad-1", address: host, api: `https://${host}:${agent.port}`, signer: true };
+  writeFileSync(join(agent.dir, "fleet.json"), JSON.stringify({ machines: [signer] }));
+  writeFileSync(atSigner, "203.0.113.0/24\n");
+  expect(await renew()).toBe("203.0.113.0/24\n");
+  rmSync(atSigner);
+  expect(await renew()).toBe("203.0.113.0/24\n");
 });

@@ -34,7 +34,7 @@ import {
 import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
 import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.ts";
-import { type MainThreadChannelOptions, NameChannel, startDnsThread } from "../dns-thread.ts";
+import { type DnsAgent, type DnsThread, NameChannel, startDnsThread } from "../dns-thread.ts";
 
 export const DOMAIN = "patina.internal";
 const THREAD = new URL("../dns.worker.ts", import.meta.url);
@@ -226,9 +226,11 @@ export function machines(count: number, address = (n: number): string => `10.0.0
 }
 
 /** The options of both ends. */
-export interface DnsOptions extends Omit<ServerOptions, "port">, Omit<MainThreadChannelOptions, "rules"> {
+export interface DnsOptions extends Omit<ServerOptions, "port">, DnsAgent {
   /** Runs the server in its real thread. By default both ends share the test's thread, so that it can reach the server's sockets. */
   readonly inThread?: boolean;
+  /** Gets the server's real thread once it has started. */
+  readonly onThread?: (thread: DnsThread) => void;
   /** Gets the main thread's end of the channel, and the function that detaches the first agent from it. */
   readonly onAttached?: (channel: NameChannel, detach: () => void) => void;
 }
@@ -241,6 +243,7 @@ async function serve(given: Partial<DnsOptions> & Pick<DnsOptions, "view">): Pro
     nowMs: () => clock.monotonicMs(),
     ownRegion: undefined,
     lookup: async (name) => [{ address: name.replace("host-", "10.1.0.") }],
+    admits: () => true,
     isOff: () => false,
     onLeftOut: () => undefined,
     onFault: (thrown) => expect.unreachable(String(thrown)),
@@ -254,6 +257,7 @@ async function serve(given: Partial<DnsOptions> & Pick<DnsOptions, "view">): Pro
 async function startInThread(options: DnsOptions): ReturnType<typeof startDnsThread> {
   const thread = await startDnsThread({ ...options, program: THREAD });
   thread.attach(options);
+  options.onThread?.(thread);
   return thread;
 }
 

@@ -5,6 +5,7 @@
  * effects that they return. It must not make their decisions, or contain anything that only one tier needs.
  */
 export { AgentDriver } from "./agent-driver.ts";
+export { requireAccessMode } from "./config/access-mode.ts";
 export { loadConfig, localConfigOf } from "./config/config-file.ts";
 export { agentConfigSchema, listenerTokenSchema, type DaemonConfig, endpointsConfigSchema } from "./config/config.ts";
 export { addressSchema } from "./config/network-sections.ts";
@@ -16,7 +17,7 @@ export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.ts";
 export { Maintenance } from "./maintenance/maintenance.ts";
 export { readSchema, releaseVersion, runProgram } from "./program.ts";
 export type { Hosting } from "./switch/agent-process.ts";
-export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.ts";
+export { dnsCallersPathOf, enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.ts";
 export { askForSigners, callSigner, type SignerCall } from "./security/signer-client.ts";
 export { checkFeatureFiles, type Feature, sectionsOf } from "./feature.ts";
 export { Frontend } from "./listeners/frontend.ts";

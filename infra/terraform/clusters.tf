@@ -1,9 +1,10 @@
 # Gives each cluster its own store in the bucket, with policies that cover no other store. They are the policies that
 # `patina checkpoint policy` prints for the roles `writer` and `pruner`. Give each cluster's hosts only their own writer
 # policy. To move a cluster to a new prefix, add an entry such as `iad-2 = "iad-2"`, and keep both writer policies
-# attached until the hosts have their new join bundles.
+# attached until the hosts have their new join bundles. For the store that a new fleet has given a cluster, the entry is
+# `iad = "patina/by-cluster/iad"`.
 variable "clusters" {
-  description = "The key prefix of each cluster's own store, by the cluster's name. No prefix may equal or lie within another, or within `prefix`."
+  description = "The key prefix of each cluster's own store, by the cluster's name. No prefix may equal or lie within another, or within `prefix`, except for PREFIX/by-cluster/NAME."
   type        = map(string)
   default     = {}
 
@@ -24,7 +25,7 @@ resource "aws_iam_policy" "cluster_writer" {
 
   lifecycle {
     precondition {
-      condition     = length([for other in local.prefixes : other if startswith("${each.value}/", "${other}/")]) == 1
+      condition     = length([for other in local.prefixes : other if startswith("${each.value}/", "${other}/")]) == (each.value == "${var.prefix}/by-cluster/${each.key}" ? 2 : 1)
       error_message = "The prefix of ${each.key} equals or lies within that of another store, whose credentials could reach it. Choose a separate prefix."
     }
   }

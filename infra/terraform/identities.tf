@@ -1,4 +1,5 @@
-# The policies for the store at `prefix`. Clusters with their own stores get theirs from clusters.tf.
+# The policies for everything at `prefix`, including the store that a new fleet keeps there for each cluster. A cluster
+# with its own credentials gets its policies from clusters.tf.
 #
 # The writer policy lets agents read and write but not delete, so a compromised agent cannot destroy the checkpoints.
 # The pruner policy allows deletion, but limits writes to the lists of objects to delete and one test object.
@@ -45,6 +46,8 @@ data "aws_iam_policy_document" "pruner" {
       "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/v1/*/trash/*",
       # Patina writes this object to test whether the store rejects overwrites.
       "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/.create-only",
+      "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/by-cluster/*/v1/*/trash/*",
+      "${aws_s3_bucket.checkpoints.arn}/${var.prefix}/by-cluster/*/.create-only",
     ]
   }
 }

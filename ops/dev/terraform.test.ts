@@ -138,7 +138,12 @@ describe("identities", () => {
     expect(actionsOf("pruner")).toEqual(["s3:DeleteObject", "s3:GetObject", "s3:ListBucket", "s3:PutObject"]);
     const writing = policy("pruner").statement.filter(({ actions }) => actions.includes("s3:PutObject"));
     const [marks, probe] = [expect.stringMatching(/\/v1\/\*\/trash\/\*$/), expect.stringMatching(/\/\.create-only$/)];
-    expect(writing.map(({ resources }) => resources)).toEqual([[marks, probe]]);
+    expect(writing.map(({ resources }) => resources)).toEqual([[marks, probe, marks, probe]]);
+    const printed = accessPolicy("s3://backups/patina", "pruner").Statement.filter(({ Action }) =>
+      Action.includes("s3:PutObject"),
+    );
+    const belowPrefix = (arn: string): string => arn.replace(/^.*(patina|\$\{var\.prefix\})\//, "");
+    expect(writing[0]?.resources.map(belowPrefix)).toEqual(printed[0]?.Resource.map(belowPrefix));
     // The name that every process writes before its first object.
     const store = readFileSync(join(directory, "../../packages/checkpoint/src/s3/bucket.ts"), "utf8");
     expect(store).toContain('CREATE_ONLY_PROBE = ".create-only"');
@@ -150,7 +155,7 @@ describe("identities", () => {
     )) {
       if (actions.some((action) => action.endsWith("Object"))) {
         for (const each of resources)
-          expect(each).toMatch(/\/\$\{var\.prefix\}\/((v1\/\*\/trash\/)?\*|\.create-only)$/);
+          expect(each).toMatch(/\/\$\{var\.prefix\}\/(by-cluster\/\*\/)?((v1\/\*\/trash\/)?\*|\.create-only)$/);
       }
       if (actions.includes("s3:ListBucket"))
         expect(condition?.[0]?.values).toEqual([expect.stringMatching(/^\$\{var\.prefix\}\/\*$/)]);

@@ -17,8 +17,9 @@ const files = (onlyFile === undefined ? testFilesIn(root) : [onlyFile]).filter((
 const COMMON: ProjectConfig = {
   // Node loads everything but the test files itself, because transformed simulations would be a sixth slower.
   server: { deps: { external: [/(?<!\.test)\.ts$/] } },
-  // Otherwise, every thread and process that a test starts would strip the types of its modules again.
-  env: { NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled` },
+  // Otherwise, every thread and process that a test starts would strip the types of its modules again. A command
+  // that opens a bucket without an access key must not ask the computer's cloud for a role.
+  env: { NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`, AWS_EC2_METADATA_DISABLED: "true" },
   // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
   // time.
   execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],

@@ -15,8 +15,8 @@ trap 'status=$?; [[ $status == 0 ]] || { journalctl --no-pager -n 60 -u "patina-
 first_boot() {
   dpkg --install /patina.deb
   patina fleet init --region iad --checkpoints file:///mnt/store
-  patina fleet add one --region iad --address 127.0.0.1
   chown patina /mnt/store
+  patina fleet add one --region iad --address 127.0.0.1
 
   # The unit of 0.1.0 puts the data on the root disk.
   patina join one.machine --no-start

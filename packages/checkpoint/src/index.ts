@@ -7,6 +7,7 @@
  *   object-store.ts   the interface of a store, which file/, s3/ and memory/ implement
  *   store-failure.ts  classifies a store's errors as an outage, a rejection, a missing object or damage
  *   sealing/          signs or encrypts objects
+ *   layout/           tells a shared store from a store for each cluster
  *   doctor/           tests whether a store is suitable
  *   manifest/         the content of a store: manifests, chains, generations, and their keys
  *   schedule/         decides when a checkpoint is due, and which member takes it
@@ -20,6 +21,8 @@
 export { isSharedWithGroup } from "./file/access.ts";
 export { FileObjectStore } from "./file/file-object-store.ts";
 export { shareDirectory, type ShareReport } from "./file/share-directory.ts";
+export { clusterStoreUrl, enclosingUrl, splitStorePath } from "./layout/by-cluster.ts";
+export { assertNoBackupBeside, findLayout, type Layout, outOfReachError } from "./layout/find-layout.ts";
 export { markDamaged } from "./gc/damage-marks.ts";
 export { prune, type PruneReport } from "./gc/prune.ts";
 export { isFutureDated, newestUnlessFutureDated } from "./manifest/future-dated.ts";

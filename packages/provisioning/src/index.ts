@@ -19,8 +19,26 @@ export {
   type FleetHost,
   portsOf,
 } from "./hosts/fleet-plan.ts";
-export { assertSeparateStore, hasOnlyOwnStores, hasS3Identity, readCredentialsFile } from "./hosts/own-stores.ts";
-export { withNeighboursMarked } from "./hosts/plan-changes.ts";
+export {
+  asRebuilt,
+  checkpointsUrlOf,
+  clustersBelow,
+  clustersWithoutStore,
+  hasHadHosts,
+  isClusterStore,
+  isPresumedNew,
+  type KeyChoice,
+  withLayout,
+} from "./hosts/cluster-stores.ts";
+export {
+  accessKeyIn,
+  assertSeparateStore,
+  hasOnlyOwnStores,
+  hasS3Identity,
+  readCredentialsFile,
+  type StoreCredentials,
+} from "./hosts/own-stores.ts";
+export { NEW_FLEET, withNeighboursMarked } from "./hosts/plan-changes.ts";
 export { groupIdOf } from "./hosts/agent-user.ts";
 export { enrol } from "./hosts/enrol.ts";
 export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environment-file.ts";

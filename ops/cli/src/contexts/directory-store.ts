@@ -45,19 +45,22 @@ export async function withSavedSecrets(
 }
 
 /**
- * Returns the variables that `fleet init --env` has saved, which hold the access key of the `shared` store. They come
- * from the first fleet directory that names one of these stores.
+ * Returns the variables that `fleet init --env` has saved, and the stores whose hosts get the access key in them. They
+ * come from the first fleet directory that names one of these stores.
  */
 export async function savedVariablesFor(
   stores: readonly string[],
   fleet: string | undefined,
-): Promise<{ shared: string | undefined; variables: Readonly<Record<string, string>> } | undefined> {
+): Promise<{ followers: (string | undefined)[]; variables: Readonly<Record<string, string>> } | undefined> {
   const { FleetDir } = await import("./provisioning.ts");
   for (const dir of directoriesWithOwnStores(fleet).map((path) => new FleetDir(path))) {
     if (dir.isNew) continue;
     const { checkpoints: shared, own_stores: own = {} } = dir.read();
-    if ([shared, ...Object.values(own)].some((it) => stores.some((store) => isSameStore(it, store))))
-      return { shared, variables: dir.variables() ?? {} };
+    if (![shared, ...Object.values(own)].some((it) => stores.some((store) => isSameStore(it, store)))) continue;
+    const following = Object.entries(own).filter(
+      ([cluster, url]) => dir.secretsOf(cluster).savedCredentials(url) === "fleet",
+    );
+    return { followers: [shared, ...following.map(([, url]) => url)], variables: dir.variables() ?? {} };
   }
   return undefined;
 }

@@ -178,7 +178,7 @@ describe("a power cut", { ...needsPowerCuts(STRACE), timeout: 900_000 }, () => {
     expect(readFileSync(join(host.dir, "etc/iad.toml"), "utf8")).toContain("key_file");
   });
 
-  test("during `fleet init --encrypt` leaves no fleet, or one with its key, and a second run completes it", async () => {
+  test("during `fleet init --encrypt` leaves no fleet, or one with its keys, and a second run completes it", async () => {
     const disk = newDisk();
     const fleet = new FleetDir(join(disk.dir, "fleet"));
     const init = [
@@ -194,8 +194,8 @@ describe("a power cut", { ...needsPowerCuts(STRACE), timeout: 900_000 }, () => {
     ];
     await cutAtEachRename(disk, disk.dir, patinaUntilRename(init), async (nth) => {
       if (fleet.isNew) await outputOf(runPatina(init));
-      expect(fleet.repairAndReadStoreKey()?.mode, `rename ${nth}`).toBe("encrypted");
       for (const cluster of ["global", "iad"]) {
+        expect(fleet.storeOf(cluster).key?.mode, `rename ${nth}`).toBe("encrypted");
         await fleet.openCa(cluster);
         expect(existsSync(join(fleet.operator, `${cluster}.crt`)), `rename ${nth}`).toBe(true);
       }

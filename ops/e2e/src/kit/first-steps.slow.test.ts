@@ -9,7 +9,7 @@ const SOON = { timeout: 60_000, interval: 250 };
 let fleet: Fleet;
 
 beforeAll(async () => {
-  fleet = await Fleet.start(THREE_HOSTS);
+  fleet = await Fleet.start({ ...THREE_HOSTS, hasClusterStores: true });
 });
 afterAll(async () => fleet.stop());
 

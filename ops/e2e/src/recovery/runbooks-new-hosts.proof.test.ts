@@ -1,6 +1,6 @@
 /**
- * Follows the runbooks that replace hosts, on both fleets of First steps. As there, each cluster has its own user on a
- * real MinIO, and the agents get their credentials only from their join bundles. The kit does the work of `--ssh`.
+ * Follows the runbooks that replace hosts, on both fleets of First steps. Each cluster has its own user on a real
+ * MinIO, and the agents get their credentials only from their join bundles. The kit does the work of `--ssh`.
  */
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,6 +9,7 @@ import { needs } from "@patina/base/testing";
 import { FleetDir } from "@patina/provisioning";
 import { Fleet, type Host, outputOf, Runbook, THREE_HOSTS, TWO_REGIONS, until } from "@patina/testkit";
 import { beforeAll, describe, expect, test, vi } from "vitest";
+import { copyNeededKeys } from "../testing/lost-everything.ts";
 import { MinioBucket, variablesOf } from "../testing/minio-bucket.ts";
 import { expectRequestsServed, startHello, startProxy } from "../testing/recovered.ts";
 import { WITHIN_MS } from "../testing/replicas.ts";
@@ -39,7 +40,7 @@ async function startThreeHosts(): Promise<() => Promise<void>> {
     await bucket.addUser("iad", "iad");
     for (const [name, value] of Object.entries(SHELL)) vi.stubEnv(name, value);
     const initFlags = [...THREE_HOSTS.initFlags, "--env", ...Object.keys(SHELL)];
-    fleet = await Fleet.start({ ...THREE_HOSTS, checkpoints: bucket.url("iad"), initFlags });
+    fleet = await Fleet.start({ ...THREE_HOSTS, checkpoints: bucket.url("iad"), initFlags, hasClusterStores: true });
   } catch (thrown) {
     await bucket.server.stop();
     throw thrown;
@@ -130,21 +131,21 @@ async function rebuildDirectory(lose: (host: Host) => Promise<void>): Promise<Ru
   writeFileSync(join(backup, "fleet-settings.sh"), saved.stdout);
   if (clusters.length === 1) page.checkOutput(saved);
   expect(saved.stdout).not.toContain("secret-of");
-  for (const cluster of clusters.filter((it) => it !== "iad")) {
-    copyFileSync(dir.secretsOf(cluster).keys.path, keyOf(cluster));
-    copyFileSync(bucket.credentials(cluster), join(backup, `${cluster}.env`));
-  }
+  copyNeededKeys(saved.stdout, dir.dir, backup);
+  for (const cluster of clusters) copyFileSync(bucket.credentials(cluster), join(backup, `${cluster}.env`));
   await Promise.all(fleet.workers.map(lose));
   for (const lost of [dir.dir, join(fleet.dir, "home")]) rmSync(lost, { recursive: true, force: true });
 
   await outputOf(shell("sh -e"));
   expect(await outputOf(patina("fleet", "settings"))).toBe(saved.stdout);
   for (const CLUSTER of clusters) {
-    // No store needs `--key-file`: the first has no key, and the directory has the keys of the others.
-    const steps = new Runbook("lost-everything#Steps", async (...args) =>
-      patina(...args.filter((arg) => arg !== "--key-file")),
-    );
-    const values = { CLUSTER, STORE: bucket.url(CLUSTER), KEY: [], CA: join(fleet.authority(CLUSTER), "ca.crt") };
+    const steps = new Runbook("lost-everything#Steps", patina);
+    const values = {
+      CLUSTER,
+      STORE: bucket.url(CLUSTER),
+      KEY: keyOf(CLUSTER),
+      CA: join(fleet.authority(CLUSTER), "ca.crt"),
+    };
     steps.take("sh -e");
     for (const command of ["checkpoint list", "checkpoint adopt", "region restore"]) await steps.next(command, values);
   }

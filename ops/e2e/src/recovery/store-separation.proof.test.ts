@@ -25,7 +25,10 @@ async function fleetWith(parent: string, shared: Store, own: Store): Promise<str
   const saved = Object.keys(shared.keys).flatMap((name) => ["--env", name]);
   const regions = ["--region", "iad", "--region", "fra"];
   await outputOf(
-    runPatina(["fleet", "init", ...regions, "--checkpoints", shared.url, ...saved, "--dir", dir], shared.keys),
+    runPatina(
+      ["fleet", "init", ...regions, "--checkpoints", shared.url, "--no-encrypt", ...saved, "--dir", dir],
+      shared.keys,
+    ),
   );
   const lines = Object.entries(own.keys).map((pair) => `${pair.join("=")}\n`);
   writeFileSync(join(dir, "fra.env"), lines.join(""));
@@ -119,7 +122,17 @@ describe("MinIO", needs("minio", "mcli"), () => {
   test("a fleet with one store has nothing to compare", async () => {
     const dir = mkdtempSync(join(bucket.server.dir, "fleet-"));
     await outputOf(
-      runPatina(["fleet", "init", "--region", "iad", "--checkpoints", bucket.url("shared"), "--dir", dir]),
+      runPatina([
+        "fleet",
+        "init",
+        "--region",
+        "iad",
+        "--checkpoints",
+        bucket.url("shared"),
+        "--no-encrypt",
+        "--dir",
+        dir,
+      ]),
     );
     expect(await accessOf(dir, "iad", variablesOf("shared"))).toEqual([]);
   });

@@ -26,12 +26,6 @@ async function follow(section: string, ...outputs: RegExp[]): Promise<void> {
   expect(outputs).toEqual([]);
 }
 
-async function startBucket(): Promise<void> {
-  await site.startBucket(KEYS);
-  const lines = Object.entries(KEYS).map(([name, value]) => `${name}='${value}'\n`);
-  await site.run("tee global.env >fra.env", lines.join(""));
-}
-
 async function untilWell(): Promise<void> {
   await site.eventually("patina apps resolve hello --near iad", BOTH_MACHINES);
   await site.eventually("patina status", /iad +3 of 3[^]*global +4 of 4/);
@@ -96,7 +90,7 @@ test.for(thisPartOf(["bookworm", "trixie"] as const))(
   async (suite) => {
     const deb = await presentPackage();
     site = await DebianSite.startOn({ suite }, "iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
-    await startBucket();
+    await site.startBucket(KEYS);
     await site.run(`cp ${site.hosts.share(deb)} .`);
     await site.run("cat >hello.toml", firstFile("toml"));
     await site.run("cat >haproxy.cfg", firstFile("haproxy"));

@@ -2,7 +2,6 @@
 import {
   appendFileSync,
   chmodSync,
-  copyFileSync,
   existsSync,
   mkdtempSync,
   readFileSync,
@@ -24,6 +23,7 @@ import {
   runPatina,
 } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { copyNeededKeys } from "../testing/lost-everything.ts";
 import { runInShell } from "../testing/workstation.ts";
 
 const SECRET = 'a$b"c\\d #e';
@@ -194,7 +194,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", asyn
   await expectRefused("fleet init --encrypt", "the region is missing");
   await outputOf(patina("fleet init --region iad"));
   await expectRefused("fleet init --encrypt", "a key needs a store");
-  await outputOf(patina(`fleet init --checkpoints file://${dir}/store`));
+  await outputOf(patina(`fleet init --checkpoints file://${dir}/store --no-encrypt`));
   await outputOf(patina("fleet init --sign"));
   expect(keys.readCurrent()?.mode).toBe("signed");
   await outputOf(patina("fleet init --encrypt"));
@@ -205,6 +205,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", asyn
   expect((await patina("fleet init --encrypt")).stderr).toContain("no new key was generated");
   expect((await patina("fleet init --sign")).stderr).toContain("with another key");
   await expectRefused("fleet init --encrypt --sign", "cannot be used with");
+  expect((await patina("fleet init --no-encrypt")).stderr).toContain("cannot give up its key");
   await outputOf(patina("fleet init --checkpoint-key", keys.path));
   expect(keys.readCurrent()).toEqual(key);
 });
@@ -246,6 +247,7 @@ test.each([
 test("the printed settings rebuild a fleet directory, and contain no secret", async () => {
   const store = (prefix: string): string => `s3://backups/${prefix}?endpoint=http://127.0.0.1:1&region=a`;
   const catalog = "http://user:hidden@127.0.0.1:1";
+  await outputOf(patina("fleet init --region iad --no-encrypt"));
   const flags = "--encrypt --retention short --dns [::1]:53 --env SECRET --location fra=50,-8.6 --register";
   await outputOf(
     patina(
@@ -259,8 +261,7 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
   const script = await outputOf(patina("fleet settings"));
   expect(script).not.toMatch(/hidden|a\$b/);
 
-  for (const [, copy = "", original = ""] of script.matchAll(/Needs (\S+), a copy of .* (\S+)\.$/gm))
-    copyFileSync(join(dir, "fleet", original), join(dir, copy));
+  copyNeededKeys(script, join(dir, "fleet"), dir);
   const [lost, rebuilt] = [new FleetDir(join(dir, "fleet")), new FleetDir(join(dir, "rebuilt"))];
   const env = { PATINA_FLEET_DIR: rebuilt.dir, SECRET };
   expect([(await runInShell(dir, script, env)).stderr, rebuilt.isNew]).toEqual([

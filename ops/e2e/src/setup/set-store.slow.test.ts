@@ -20,7 +20,8 @@ function credentials(secret: string): string[] {
 }
 
 beforeAll(async () => {
-  await outputOf(run("init", "--region", "fra", "--checkpoints", url("shared"), "--encrypt"));
+  await outputOf(run("init", "--region", "fra", "--checkpoints", url("shared"), "--no-encrypt"));
+  await outputOf(run("init", "--encrypt"));
   fleet.writeVariables({ AWS_ACCESS_KEY_ID: "shared" });
 });
 afterAll(() => rmSync(fleet.dir, { recursive: true }));
@@ -61,7 +62,9 @@ test("a cluster with hosts gets new credentials, but keeps its key and store", a
 test("doctor tests every store unless one is selected", async () => {
   const dir = join(fleet.dir, "two-stores");
   const [shared, own] = [newStore(), newStore()];
-  await outputOf(runPatina(["fleet", "init", "--region", "fra", "--checkpoints", shared, "--dir", dir]));
+  await outputOf(
+    runPatina(["fleet", "init", "--region", "fra", "--checkpoints", shared, "--no-encrypt", "--dir", dir]),
+  );
   await outputOf(runPatina(["fleet", "set-store", own, "--global", "--dir", dir]));
   const examined = await outputOf(runPatina(["checkpoint", "doctor", "--fleet", dir]));
   for (const store of [shared, own]) expect(examined).toContain(`${store} is fully usable`);

@@ -1,5 +1,5 @@
 /** Follows the first steps on hosts that have no SSH, apt or systemd, so the test does their work. first-steps.proof.test.ts has all three. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { manualBlocks, Runbook, runCommand, type Service, until } from "@patina/testkit";
@@ -34,14 +34,6 @@ class Section extends Runbook {
 
   async deliverAll(): Promise<void> {
     while (this.left[0]?.includes(" --ssh")) await this.#site.deliver(await this.#site.patina(...this.args("fleet")));
-  }
-
-  /** Puts the cluster's store beside the fleet's first one, which is a directory or names a profile. */
-  async setStore(cluster: string, first: string): Promise<void> {
-    const store = first.replace(/\?|$/, `-${cluster}$&`);
-    if (store.startsWith("file:")) mkdirSync(new URL(store));
-    const args = this.args("fleet set-store").map((word) => (word.startsWith("s3:") ? store : word));
-    await this.#site.patina(...args.slice(0, args.indexOf("--credentials")));
   }
 
   /** The service answers with its host's name. */
@@ -82,10 +74,8 @@ export async function followFirstSteps(site: AsPrinted, store = STORE): Promise<
   expect(await site.patina(...page.args("region rollback"))).toMatch(/ 1 row in machines\b/);
 
   const [routers, second] = [new Section(site, ROUTERS), new Section(site, SECOND_REGION)];
-  await routers.setStore("global", store);
   await routers.deliverAll();
   await site.patina(...second.args("region add"));
-  await second.setStore("fra", store);
   await second.deliverAll();
   second.startHello("fra-1");
   await site.eventually(second.args("apps resolve"), /started +iad-2[^]*started +fra-1/);

@@ -12,7 +12,7 @@ export const THREE_HOSTS = {
 /** The same fleet after it has gained the host `fra-1`, and a router on each of its four hosts. */
 export const TWO_REGIONS = { ...THREE_HOSTS, grow: addRoutersAndRegion } as const satisfies FleetOptions;
 
-/** `setStore` runs where the guide gives a new cluster its own store. */
+/** `setStore` runs where an operator can give a new cluster another store. */
 async function addRoutersAndRegion(fleet: Fleet, setStore?: (cluster: string) => Promise<unknown>): Promise<void> {
   const { release } = fleet;
   await setStore?.("global");

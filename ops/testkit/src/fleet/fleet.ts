@@ -426,7 +426,7 @@ export class Fleet {
     if (this.#options.checkpoints === "minio") this.#minio = await startMinioServer(this.operatorIp);
     this.#bucketUrl = this.#store?.url ?? (await this.#minio?.newStoreUrl());
     this.#store?.clock.set(this.#conditions.aheadMs);
-    await this.#provisioning.init(Object.keys(regions), this.checkpoints, this.#options.initFlags);
+    await this.#provisioning.init(Object.keys(regions), this.checkpoints, this.#options);
     const counts = Object.entries({ [GLOBAL]: routers, ...regions });
     const clusters = counts.flatMap(([name, count]) => Array<string>(count).fill(name));
     const installing = clusters.map(async (cluster) => this.install(cluster, release === undefined ? {} : { release }));

@@ -19,6 +19,11 @@ export interface FleetOptions {
   readonly machines?: number;
   /** The URL of the checkpoint store, or a server of the fleet's own: `s3` for Ceph with its faults, or `minio`. Default: a directory. */
   readonly checkpoints?: string;
+  /**
+   * Gives each cluster its own prefix and key, as a new fleet does. Default: all clusters share the store at `checkpoints`,
+   * as in an older fleet, so that a test can open it directly. That store has a key only if `initFlags` ask for one.
+   */
+  readonly hasClusterStores?: boolean;
   /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
   readonly madeBy?: string;
   /** The directory of the release that the first hosts' agents run. Default: `installed`. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import type { FleetNetwork } from "../fleet-network.ts";
 import { DNS_DOMAIN, type Host } from "./host.ts";
+import type { FleetOptions } from "./options.ts";
 import { type Settings, withSettings } from "./settings.ts";
 import type { SetupCommands } from "./setup-commands.ts";
 
@@ -45,9 +46,18 @@ export class Provisioning {
     this.#commands = commands;
   }
 
-  async init(regions: readonly string[], checkpoints: string, flags: readonly string[] = []): Promise<void> {
+  async init(regions: readonly string[], checkpoints: string, options: FleetOptions): Promise<void> {
+    const { initFlags: flags = [], hasClusterStores = false } = options;
     const regionFlags = regions.flatMap((region) => ["--region", region, ...locationFlags(region)]);
-    await this.#fleet("init", ...regionFlags, "--checkpoints", checkpoints, ...flags);
+    const required = [...regionFlags, "--checkpoints", checkpoints];
+    if (hasClusterStores || !(await this.#commands.defaultsToClusterStores())) {
+      await this.#fleet("init", ...required, ...flags);
+      return;
+    }
+    // Once the store is shared, these flags generate one key for all clusters.
+    const keyFlags = flags.filter((flag) => flag === "--encrypt" || flag === "--sign");
+    await this.#fleet("init", ...required, "--no-encrypt", ...flags.filter((flag) => !keyFlags.includes(flag)));
+    if (keyFlags.length > 0) await this.#fleet("init", ...keyFlags);
   }
 
   async addRegion(region: string): Promise<void> {

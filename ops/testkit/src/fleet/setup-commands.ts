@@ -25,6 +25,13 @@ export class SetupCommands {
     this.#madeBy = this.#installed;
   }
 
+  /** Whether the workstation's release gives each cluster of a new fleet its own store. */
+  async defaultsToClusterStores(): Promise<boolean> {
+    return (
+      this.#madeBy === CHECKOUT || (await this.onWorkstation(["fleet", "init", "--help"])).includes("--no-encrypt")
+    );
+  }
+
   /** Returns the command's output. Its clock is never ahead of the real time, by which TLS judges new certificates. */
   async onWorkstation(args: readonly string[]): Promise<string> {
     const env = { ...withoutPatinaVariables(), ...(this.#conditions.aheadMs < 0 ? this.#conditions.env : {}) };

@@ -5,11 +5,14 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ErrorCode, hlcFromMs, must, parseHoldings, type Write } from "@patina/base";
 import {
+  clusterStoreUrl,
   guardWrites,
   type Manifest,
+  manifestKey,
   MemoryObjectStore,
   type ObjectStore,
   openGeneration,
+  openObjectStore,
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
@@ -150,6 +153,16 @@ const start = async (
   });
 
 const beside = (node: string): string[] => readdirSync(dir).filter((name) => name.startsWith(`${node}.`));
+
+test("a node without data does not start in an empty store beside the checkpoints of a shared one", async () => {
+  const url = `file://${dir}/store`;
+  const store = openObjectStore(clusterStoreUrl(url, "iad"));
+  expect(await start("first", { store })).toBe(1);
+  write("former", 1, put("a"));
+  await openObjectStore(url).putIfAbsent(manifestKey("iad", (await checkpointOf("former")).id), Buffer.from("{}"));
+  await expect(start("second", { store })).rejects.toMatchObject({ code: "store-differs" });
+  expect(await start("former", { store })).toBe(1);
+});
 
 /**
  * Two nodes have `a` and `b`. One of them also has `late`, and the region was rolled back to a checkpoint before that write.

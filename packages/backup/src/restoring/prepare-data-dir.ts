@@ -14,9 +14,11 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError } from "@patina/base";
 import {
+  assertNoBackupBeside,
   checkOwnership,
   type CurrentGeneration,
   DATABASE_FILE,
+  enclosingUrl,
   findNewerGeneration,
   finishInterruptedRestore,
   foreignStoreError,
@@ -24,6 +26,7 @@ import {
   isWorthWaitingFor,
   listCheckpoints,
   type ObjectStore,
+  openObjectStore,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn } from "@patina/database";
@@ -170,6 +173,9 @@ async function findGenerationToRestore(
     if (hasData) return undefined;
     throw foreignStoreError(objects, cluster);
   }
+  // `patina join` checks this too, but a directory may not have been mounted yet.
+  if (!hasData && enclosingUrl(objects.url) !== undefined)
+    await assertNoBackupBeside(objects, cluster, openObjectStore);
   return newerGeneration ?? { generation: FIRST_GENERATION, operatorRestore: undefined };
 }
 

@@ -9,6 +9,9 @@
  * - `unusable`: a test has failed.
  */
 import { AppError } from "@patina/base";
+import { BY_CLUSTER, enclosingUrl } from "../layout/by-cluster.ts";
+import { outOfReachError } from "../layout/find-layout.ts";
+import { hasCheckpoints } from "../manifest/whole-store.ts";
 import type { ObjectStore } from "../object-store.ts";
 import { S3ObjectStore } from "../s3/s3-object-store.ts";
 import { isLocked } from "../store-failure.ts";
@@ -45,6 +48,7 @@ export async function examineStore(
     probes.push(createOnlyResult.probe);
     if (createOnlyResult.level !== "unusable") probes.push(...(await probeBasicOperations(objects, folder)));
     if (objects instanceof S3ObjectStore) probes.push(...(await examineBucket(objects, `${folder}md5`)));
+    if (clusters.length === 0) probes.push(...(await probeClusterStores(objects)));
     probes.push(await probeSharing(objects, clusters));
     const isBad = probes.some(({ verdict }) => verdict === "bad");
     return { store: objects.url, level: isBad ? "unusable" : createOnlyResult.level, probes };
@@ -133,6 +137,19 @@ async function probeDelete(objects: ObjectStore, key: string): Promise<Omit<Prob
   return (await objects.putIfAbsent(key, Buffer.from("again"))) === "created"
     ? good("a deleted object is gone, and can be created again")
     : bad("a deleted object cannot be created again, as in a bucket of Ceph whose versioning is suspended");
+}
+
+/** Reports a policy under which a new fleet could not use this URL. It is only advice, because one cluster can. */
+async function probeClusterStores(objects: ObjectStore): Promise<Probe[]> {
+  if (enclosingUrl(objects.url) !== undefined || (await hasCheckpoints(objects).catch(() => true))) return [];
+  try {
+    await objects.list(`${BY_CLUSTER}/`, { most: 1 });
+    return [];
+  } catch (error) {
+    if (!(error instanceof AppError)) throw error;
+    const { message, hint = "" } = error.code === "object-store-access-denied" ? outOfReachError(objects.url) : error;
+    return [{ question: "a store for each cluster", ...advice(`${message}. ${hint}`) }];
+  }
 }
 
 async function removeAll(objects: ObjectStore, folder: string): Promise<void> {

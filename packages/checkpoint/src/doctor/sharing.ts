@@ -1,18 +1,15 @@
 /** Finds the clusters that share a store, and tells `patina checkpoint doctor` what their hosts can do to each other. */
 import { messageOf } from "@patina/base";
-import { clusterOfKey } from "../manifest/keys.ts";
+import { foldersIn } from "../manifest/whole-store.ts";
 import { hasLeft } from "../moving/move-records.ts";
 import type { ObjectStore } from "../object-store.ts";
 import { advice, good, type Probe } from "./examination.ts";
-
-/** Finding a cluster takes one listing. */
-const LISTINGS_MAX = 200;
 
 /** `configured` names clusters that use the store, but may not have written yet. Sharing never makes a store unusable. */
 export async function probeSharing(objects: ObjectStore, configured: readonly string[]): Promise<Probe> {
   const question = "sharing";
   try {
-    const clusters = [...new Set([...configured, ...(await clustersIn(objects))])].sort();
+    const clusters = [...new Set([...configured, ...(await foldersIn(objects, "v1/"))])].sort();
     const moved: string[] = [];
     for (const cluster of clusters) if (await hasLeft(objects, cluster)) moved.push(cluster);
     const users = clusters.filter((cluster) => !moved.includes(cluster));
@@ -34,18 +31,4 @@ function judgeSharing(users: readonly string[], moved: readonly string[]): Omit<
     );
   if (risks.length > 0) return advice(risks.join(". "));
   return good(users.length === 0 ? "no cluster has objects here" : `no cluster but ${users.join("")} has objects here`);
-}
-
-/** Skips from folder to folder, because each can hold many thousands of objects. This needs no key. */
-async function clustersIn(objects: ObjectStore): Promise<string[]> {
-  const clusters: string[] = [];
-  let after = "v1/";
-  for (let listings = 0; listings < LISTINGS_MAX; listings++) {
-    const [next] = await objects.list("v1/", { after, most: 1 });
-    if (next === undefined) return clusters;
-    const cluster = clusterOfKey(next.key);
-    if (cluster !== undefined) clusters.push(cluster);
-    after = cluster === undefined ? next.key : `v1/${cluster}/~`; // A tilde sorts after every character of a key.
-  }
-  throw new Error(`v1/ has ${LISTINGS_MAX} or more entries`);
 }

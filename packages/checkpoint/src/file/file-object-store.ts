@@ -13,6 +13,7 @@ import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, readFile, stat, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { splitStorePath } from "../layout/by-cluster.ts";
 import {
   checkKey,
   checkPrefix,
@@ -34,9 +35,13 @@ const ABANDONED_AFTER_MS = 86_400_000;
 /** Listings skip this directory. It exists if the store has its own volume, and only root may read it. */
 export const LOST_AND_FOUND = "lost+found";
 
+type Place = ReturnType<typeof splitStorePath>;
+
 export class FileObjectStore implements ObjectStore {
   readonly url: string;
   readonly #root: string;
+  /** Writes walk down from the `volume`, so that the folders `below` it inherit its access. */
+  readonly #place: Place;
   readonly #wallMs: (() => number) | undefined;
   readonly #temporaries: TemporaryFiles;
 
@@ -44,13 +49,14 @@ export class FileObjectStore implements ObjectStore {
   constructor(root: string, wallMs?: () => number) {
     this.#root = root;
     this.#wallMs = wallMs;
-    this.#temporaries = new TemporaryFiles(root);
+    this.#place = splitStorePath(root);
+    this.#temporaries = new TemporaryFiles(this.#place);
     this.url = pathToFileURL(root).href;
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
-    const folderNames = key.split("/").slice(0, -1);
+    const folderNames = [...this.#place.below, ...key.split("/").slice(0, -1)];
     const writeInto = async (folder: Folder): Promise<"created" | "exists"> =>
       this.#temporaries.withFile(bytes, accessOf(folder), async (temporary) => {
         await this.#temporaries.deleteAbandonedOnce(temporary);
@@ -59,7 +65,7 @@ export class FileObjectStore implements ObjectStore {
         return result;
       });
     // `inFolder` creates any missing folders first.
-    return this.#withErrorContext("write", key, async () => inFolder(this.#root, folderNames, writeInto));
+    return this.#withErrorContext("write", key, async () => inFolder(this.#place.volume, folderNames, writeInto));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
@@ -119,12 +125,18 @@ export class FileObjectStore implements ObjectStore {
     return sha256;
   }
 
+  async createDirectory(): Promise<void> {
+    const { volume, below } = this.#place;
+    await this.#withErrorContext("create", "", async () => inFolder(volume, below, async () => undefined));
+  }
+
   /**
    * Throws unless this process can start a write. Unlike a real write, it creates no folder, which this user would then
    * own.
    */
   async assertWritable(): Promise<void> {
-    await this.#withErrorContext("write", "", async () => tryWritingIn(this.#root, TMP, this.#temporaries));
+    const { volume, below } = this.#place;
+    await this.#withErrorContext("write", "", async () => tryWritingIn(volume, join(...below, TMP), this.#temporaries));
   }
 
   /**
@@ -132,7 +144,10 @@ export class FileObjectStore implements ObjectStore {
    * no files behind.
    */
   async assertCanReadAndWrite(folder: string): Promise<void> {
-    await this.#withErrorContext("use", folder, () => tryReadingAndWritingIn(this.#root, folder, this.#temporaries));
+    const { volume, below } = this.#place;
+    await this.#withErrorContext("use", folder, async () =>
+      tryReadingAndWritingIn(volume, join(...below, folder), this.#temporaries),
+    );
   }
 
   /** Returns the keys of all files under `folder`, which is empty or ends in a slash. */
@@ -157,7 +172,7 @@ export class FileObjectStore implements ObjectStore {
     try {
       return await work();
     } catch (error) {
-      throw await fileStoreError(error, { verb, key, root: this.#root, url: this.url });
+      throw await fileStoreError(error, { verb, key, root: this.#place.volume, url: this.url });
     }
   }
 }
@@ -197,12 +212,12 @@ async function unlessNoObject<T>(result: Promise<T>): Promise<T | undefined> {
 
 /** Creates the files in `.tmp`. Those that a killed process leaves are never listed, and are deleted a day later. */
 class TemporaryFiles {
-  readonly #root: string;
+  readonly #place: Place;
   #nextFileNumber = 0;
   #hasDeletedAbandoned = false;
 
-  constructor(root: string) {
-    this.#root = root;
+  constructor(place: Place) {
+    this.#place = place;
   }
 
   /**
@@ -210,7 +225,7 @@ class TemporaryFiles {
    * that the file needs before it can be linked. Without it, this process's user and umask apply.
    */
   async withFile<T>(bytes: Uint8Array, access: Access | undefined, work: (path: string) => Promise<T>): Promise<T> {
-    return inFolder(this.#root, [TMP], async (folder) => {
+    return inFolder(this.#place.volume, [...this.#place.below, TMP], async (folder) => {
       const { path, handle } = await this.#createIn(folder.path);
       try {
         await fillAndClose(handle, bytes, access);

@@ -30,6 +30,12 @@ test.each(["", "patina/", "patina/iad/"])("the policies for the prefix '%s' cove
   }
 });
 
+test("a policy gives the clusters' stores below its URL the same permissions", () => {
+  for (const role of STORE_ROLES)
+    for (const key of KEYS)
+      expect(allowed("s3://bucket", role, `by-cluster/iad/${key}`)).toEqual(allowed("s3://bucket", role, key));
+});
+
 test("a writer cannot delete, and a pruner cannot write checkpoints", () => {
   const keysFor = (role: StoreRole, action: string): string[] =>
     KEYS.filter((key) => allowed("s3://bucket", role, key).includes(action));

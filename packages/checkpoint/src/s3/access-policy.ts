@@ -3,6 +3,7 @@
  * `infra/terraform/policies/` contain the same statements.
  */
 import { AppError } from "@patina/base";
+import { BY_CLUSTER } from "../layout/by-cluster.ts";
 import { CREATE_ONLY_PROBE } from "./bucket.ts";
 import { parseS3Url, type S3Location } from "./s3-url.ts";
 
@@ -11,11 +12,15 @@ export const STORE_ROLES = ["full", "writer", "pruner"] as const;
 export type StoreRole = (typeof STORE_ROLES)[number];
 
 /**
- * Everything that Patina keeps in a store. A single `*` would also cover a store nested in this one, such as
- * `patina/iad` in `patina`. Operators have installed these patterns, so a new kind of object must match one of them.
+ * Everything that Patina keeps at a store's URL, in either layout. A single `*` would also cover any other store nested
+ * in this one, such as `patina/iad` in `patina`. Operators have installed these patterns, so a new kind of object must
+ * match one of them.
  */
-const ALL_OBJECTS = ["v1/*", "sealing/*", "moves/*", "doctor/*", CREATE_ONLY_PROBE];
-const WRITTEN_BY_PRUNER = ["v1/*/trash/*", CREATE_ONLY_PROBE];
+const ALL_OBJECTS = ["v1/*", "sealing/*", "moves/*", "doctor/*", CREATE_ONLY_PROBE, `${BY_CLUSTER}/*`];
+const WRITTEN_BY_PRUNER = ["", `${BY_CLUSTER}/*/`].flatMap((store) => [
+  `${store}v1/*/trash/*`,
+  store + CREATE_ONLY_PROBE,
+]);
 
 const OBJECT_ACTIONS: Readonly<Record<StoreRole, readonly string[]>> = {
   full: ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"],

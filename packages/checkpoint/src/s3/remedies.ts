@@ -16,7 +16,7 @@ export interface Remedy {
 export const DENIED: Remedy = {
   code: "object-store-access-denied",
   what: "these credentials lack a permission",
-  hint: "Allow them to get, put and list objects under the prefix. They need to delete objects only if they prune checkpoints. If this is another cluster's store, use that cluster's credentials instead.",
+  hint: "Allow them to get, put and list objects under the prefix. They need to delete objects only if they prune checkpoints. An older policy may not cover by-cluster/, so compare it with the one that `patina checkpoint policy URL` prints. If this is another cluster's store, use that cluster's credentials instead.",
 };
 
 export const LOCKED: Remedy = {

@@ -5,16 +5,20 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
-import { openStore, type Patience, storeLocationOf } from "@patina/backup";
+import { openStore, type Patience, S3_LIMITS, storeLocationOf } from "@patina/backup";
 import { AppError } from "@patina/base";
 import {
+  assertNoBackupBeside,
   type Claimant,
+  enclosingUrl,
   foreignStoreError,
   ignoredProxyWarning,
   isLocked,
   manifestKey,
   type ObjectStore,
   checkOwnership,
+  openObjectStore,
+  splitStorePath,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
@@ -55,6 +59,9 @@ export async function checkStore(
     await objects.list(`v1/${cluster.name}/check/`);
     const ownership = fleetIdentity && (await checkOwnership(objects, cluster.name, fleetIdentity));
     if (ownership === "foreign") throw foreignStoreError(objects, cluster.name);
+    await assertNoBackupBeside(objects, cluster.name, (at) =>
+      openObjectStore(at, { credentials: secrets.credentials, s3Limits: S3_LIMITS[retryPolicy] }),
+    );
     // Write a test object only to a bucket that is known to be this fleet's.
     const permissionFindings =
       ownership === "own" && url.startsWith("s3:") ? await checkPermissions(objects, cluster.name, retention) : [];
@@ -67,10 +74,11 @@ export async function checkStore(
   // A directory also gets a test write as the agent's Unix user. The general checks are passed as a function because
   // they may have to be repeated as that user: an NFS server can deny root.
   const directory = fileURLToPath(url);
-  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
+  const { volume } = splitStorePath(directory);
+  if (existsSync(volume)) return checkDirectoryStore(directory, cluster.name, getWriteTest(), runGeneralChecks);
   const hint =
     "Create it on a volume that all agents share, as ops/guide/operate/backups.md#using-a-shared-directory shows.";
-  return [problem("checkpoint store", `checkpoint.store: ${url} does not exist`, hint)];
+  return [problem("checkpoint store", `checkpoint.store: ${enclosingUrl(url) ?? url} does not exist`, hint)];
 }
 
 /** Writes, reads and deletes a test object, as the agent will. If deleting is denied, the small object remains. */

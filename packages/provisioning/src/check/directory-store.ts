@@ -8,7 +8,7 @@
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
-import { FileObjectStore, isSharedWithGroup } from "@patina/checkpoint";
+import { FileObjectStore, isSharedWithGroup, splitStorePath } from "@patina/checkpoint";
 import { type AgentUser, asUser, ROUTER_USER, type UnitUser } from "../hosts/agent-user.ts";
 import { isHiddenByUnits } from "../hosts/unit-paths.ts";
 import { type Finding, note, problem } from "../finding.ts";
@@ -41,11 +41,12 @@ interface WriteFailure {
  * unnecessary, or cannot be made as the agent's user.
  */
 export async function checkDirectoryStore(
-  directory: string,
+  store: string,
   cluster: string,
   { user, fails: whenToFail }: AccessTest,
   runGeneralChecks: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
+  const { volume: directory } = splitStorePath(store);
   if (!needsWriteTest(directory, user)) return runGeneralChecks();
   const obstacle = user && (await whyUntestable(directory, user));
   if (obstacle !== undefined) return [...(await runGeneralChecks()), note(WHAT, obstacle)];
@@ -55,7 +56,7 @@ export async function checkDirectoryStore(
     if (user === undefined || !isDenied(thrown)) throw thrown;
     return asUser(user, runGeneralChecks);
   });
-  const failure = await testWriting(directory, cluster, user);
+  const failure = await testWriting(store, cluster, user);
   if (failure !== undefined)
     return [...findings, describeWriteFailure(directory, { user, fails: whenToFail }, failure)];
   return [...findings, ...checkRunningAgentHasGroup(directory, { user, fails: whenToFail })];

@@ -4,6 +4,7 @@
  * with an agent.
  *
  *   fleet.json                 the "plan": the clusters, the checkpoint stores, and the hosts (under `machines`)
+ *   choices.json               the rest of the plan: the settings whose defaults differ in a new fleet
  *   checkpoint-key.json        the shared store's key, which signs or encrypts the checkpoints (backups)
  *   environment.json           variables for every agent, such as S3 credentials
  *   stores/<cluster>/          the key and credentials of a cluster's own store
@@ -24,6 +25,7 @@ import { memberPathsIn } from "../tls/member-dir.ts";
 import { readCertificate } from "../tls/read-certificate.ts";
 import { AUTHORITY_DAYS } from "../tls/validity.ts";
 import type { Variables } from "./environment-file.ts";
+import { readChoices, writeChoices } from "./fleet-choices.ts";
 import { withSharedHostFlag } from "./fleet-growth.ts";
 import { type FleetPlan, byCluster, parseSavedPlan, planToSave, apiOf, type FleetHost } from "./fleet-plan.ts";
 import { variablesSchema } from "./host-settings.ts";
@@ -80,8 +82,9 @@ export class FleetDir {
       });
     }
     const document = readJsonFile(file, { code: "config-invalid" });
+    const choices = readChoices(this.dir);
     try {
-      const plan = parseSavedPlan(document);
+      const plan = { ...parseSavedPlan(document), ...choices };
       // A router on a worker's host has the flag `shares_host`. Stored by 0.4.0 without it, so derive it again.
       return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
     } catch (cause) {
@@ -117,8 +120,12 @@ export class FleetDir {
 
   /** Returns a cluster's own store, or else the shared one. Throws like `repairAndReadStoreKey` and `variables`. */
   storeOf(cluster: string): ClusterStore {
-    const { checkpoints, own_stores: ownStores } = this.read();
+    const { checkpoints, own_stores: ownStores, cluster_stores: clusterStores } = this.read();
     const url = ownStores?.[cluster];
+    if (url === undefined && clusterStores?.url !== undefined)
+      throw new AppError("config-invalid", `${cluster} has no store below ${clusterStores.url} yet`, {
+        hint: `Run \`patina fleet set-store --region ${cluster}\`.`,
+      });
     if (url === undefined)
       return { url: checkpoints, key: this.repairAndReadStoreKey(), variables: this.variables(), formerKeyFiles: [] };
     const secrets = this.secretsOf(cluster);
@@ -145,6 +152,7 @@ export class FleetDir {
    */
   write(plan: FleetPlan): void {
     const sealedStore = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
+    writeChoices(this.dir, plan);
     writePublic(
       join(this.dir, "fleet.json"),
       `${JSON.stringify(planToSave({ ...plan, sealed_store: sealedStore }), undefined, 2)}\n`,
@@ -185,7 +193,11 @@ export class FleetDir {
 
   /** Applies the settings and adds any missing regions. Existing regions and keys are kept. */
   async init(regions: readonly string[], settings: PlanSettings): Promise<FleetPlan> {
-    const plan = this.planWith(regions, settings);
+    return this.setUp(this.planWith(regions, settings));
+  }
+
+  /** Saves the plan, after creating the CAs of its new clusters. */
+  async setUp(plan: FleetPlan): Promise<FleetPlan> {
     const listedClusters = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
     for (const cluster of [GLOBAL_CLUSTER, ...plan.regions])
       await this.#ensureAuthority(cluster, listedClusters.includes(cluster));

@@ -120,5 +120,6 @@ export function withHost(plan: FleetPlan, wanted: FleetHost): { plan: FleetPlan;
   // in each of the `existing_regions`.
   const endsStandalone = plan.standalone === true && isRouter(machine);
   const standaloneChanges = endsStandalone ? { standalone: undefined, existing_regions: plan.regions } : {};
-  return { plan: { ...plan, ...standaloneChanges, machines }, machine };
+  const origin = plan.origin && "new"; // From now on, any checkpoints in the store may be the fleet's own.
+  return { plan: { ...plan, ...standaloneChanges, origin, machines }, machine };
 }

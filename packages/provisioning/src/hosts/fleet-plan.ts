@@ -6,6 +6,7 @@
 import { checkpointConfigSchema } from "@patina/backup";
 import { formatAddress } from "@patina/endpoints";
 import { z } from "zod";
+import { type Choices, withoutChoices } from "./fleet-choices.ts";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
@@ -73,10 +74,11 @@ export const planSchema = z.object({
 
 export type ChosenPorts = z.infer<typeof chosenPorts>;
 export type FleetHost = z.infer<typeof machine>;
-export type FleetPlan = z.infer<typeof planSchema> & {
-  /** The store URLs of the clusters that have their own. */
-  own_stores?: Readonly<Record<string, string>> | undefined;
-};
+export type FleetPlan = z.infer<typeof planSchema> &
+  Choices & {
+    /** The store URLs of the clusters that have their own. */
+    own_stores?: Readonly<Record<string, string>> | undefined;
+  };
 
 /**
  * Earlier releases drop an unknown field in silence. They would then send a cluster's hosts back to the shared store,
@@ -121,7 +123,7 @@ export function byCluster<T>(entries: readonly (readonly [cluster: string, value
 
 export function planToSave({ own_stores: own, ...plan }: FleetPlan): z.infer<typeof savedPlanSchema> {
   return {
-    ...plan,
+    ...withoutChoices(plan),
     checkpoints: own === undefined ? plan.checkpoints : { shared: plan.checkpoints, own },
     machines: plan.machines.map(hostToSave),
     retired_machines: plan.retired_machines?.map(hostToSave),

@@ -20,6 +20,7 @@ import { type AuthorityDir, signersAuthorityIn } from "../tls/authority-dir.ts";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.ts";
 import { MEMBER_DAYS } from "../tls/validity.ts";
 import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.ts";
+import { withoutChoices } from "./fleet-choices.ts";
 import type { FleetDir } from "./fleet-dir.ts";
 import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.ts";
 import { variablesSchema } from "./host-settings.ts";
@@ -60,7 +61,12 @@ export async function joinBundleFor(
   const { cluster, name } = host;
   const { url, key: backupKeys, variables, formerKeyFiles } = fleet.storeOf(cluster);
   // A host, and through a signer every host that enrols, learns only of its own cluster's store.
-  const plan = { ...fleetPlan, checkpoints: url, sealed_store: backupKeys && url, own_stores: undefined };
+  const plan = {
+    ...withoutChoices(fleetPlan),
+    checkpoints: url,
+    sealed_store: backupKeys && url,
+    own_stores: undefined,
+  };
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.openCa(cluster);

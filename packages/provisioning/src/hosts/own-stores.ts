@@ -2,8 +2,9 @@
  * Keeps the secrets of a cluster's own checkpoint store, in `stores/CLUSTER/` of the fleet directory. Such a store
  * always has its own key, so a missing key file means that the key is lost.
  *
- *   checkpoint-key.json   the key, beside the other files of `StoreKeys`
- *   credentials.json      the S3 access key, by store URL, since a move needs two
+ *   checkpoint-key.json          the key, beside the other files of `StoreKeys`
+ *   credentials.json             the S3 access key, by store URL, since a move needs two
+ *   uses-fleet-credentials.json  the URLs of the stores that follow the credentials of `fleet init --env` instead
  *
  * The secrets of a new store are saved first, under its URL. The plan then switches to the URL, key and credentials in
  * one write, so an interruption cannot pair a store with another store's secrets.
@@ -14,28 +15,34 @@ import { s3CredentialsSchema } from "@patina/backup";
 import { AppError } from "@patina/base";
 import type { KeyRing, S3Credentials } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, placeOfStore } from "@patina/operator";
-import { readJsonFile, readTextFile, writeSecret } from "@patina/system";
+import { readJsonFile, readTextFile, removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
+import { clustersBelow, isClusterStore } from "./cluster-stores.ts";
 import type { Variables } from "./environment-file.ts";
 import type { FleetPlan } from "./fleet-plan.ts";
 import { StoreKeys } from "./store-keys.ts";
 
-/** The variables that select an identity at S3. Those of the fleet are for the shared store. */
+/** The variables that select an identity at S3. Those of the fleet reach only the stores that follow them. */
 const CREDENTIAL_VARIABLE = /^AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|PROFILE|ROLE_ARN)$/;
 const savedCredentials = z.record(z.string(), s3CredentialsSchema.optional());
 type SavedCredentials = z.infer<typeof savedCredentials>;
+
+/** A store's own access key, `fleet` if it follows the fleet's variables, or undefined if its hosts get no credentials. */
+export type StoreCredentials = S3Credentials | "fleet" | undefined;
 
 /** Each method takes the store's normalised URL. */
 export class OwnStoreSecrets {
   readonly keys: StoreKeys;
   readonly #cluster: string;
   readonly #credentialsFile: string;
+  readonly #followersFile: string;
 
   constructor(fleetDir: string, cluster: string) {
     const dir = join(fleetDir, "stores", cluster);
     this.keys = new StoreKeys(dir);
     this.#cluster = cluster;
     this.#credentialsFile = join(dir, "credentials.json");
+    this.#followersFile = join(dir, "uses-fleet-credentials.json");
   }
 
   findKey(store: string): KeyRing | undefined {
@@ -55,13 +62,18 @@ export class OwnStoreSecrets {
     return this.#readCredentials()[store];
   }
 
+  savedCredentials(store: string): StoreCredentials {
+    return this.credentials(store) ?? (this.#readFollowers().includes(store) ? "fleet" : undefined);
+  }
+
   keyFile(store: string): string {
     const prepared = this.keys.pathFor(store);
     return existsSync(prepared) ? prepared : this.keys.path;
   }
 
-  /** Returns the fleet's variables, with this store's credentials in place of the shared ones. */
+  /** Returns the fleet's variables, with this store's credentials in place of the fleet's unless it follows them. */
   variables(store: string, ofFleet: Variables = {}): Variables {
+    if (this.savedCredentials(store) === "fleet") return ofFleet;
     // The file exists even for a store without credentials. Bundles built without it would delete those of the hosts.
     if (!existsSync(this.#credentialsFile))
       throw new AppError("config-invalid", `${this.#credentialsFile} is missing`, {
@@ -76,15 +88,33 @@ export class OwnStoreSecrets {
   }
 
   /** Saves a store's secrets, before the plan names it and before anything is written with them. */
-  prepare(store: string, key: KeyRing, credentials: S3Credentials | undefined): void {
-    this.#writeCredentials({ ...this.#readCredentials(), [store]: credentials });
-    this.keys.prepare(store, key);
+  prepare(store: string, key: KeyRing | undefined, credentials: StoreCredentials): void {
+    if (credentials !== "fleet") this.#writeCredentials({ ...this.#readCredentials(), [store]: credentials });
+    const others = this.#readFollowers().filter((it) => it !== store);
+    this.#writeFollowers(credentials === "fleet" ? [...others, store] : others);
+    if (key !== undefined) this.keys.prepare(store, key);
   }
 
   /** Archives the former key, and deletes the former credentials. The plan must already name `store`. */
   settle(store: string): void {
     this.keys.makePreparedKeyCurrent(store);
-    this.#writeCredentials({ [store]: this.credentials(store) });
+    const credentials = this.savedCredentials(store);
+    if (credentials === "fleet") removeDurably(this.#credentialsFile);
+    else this.#writeCredentials({ [store]: credentials });
+    this.#writeFollowers(credentials === "fleet" ? [store] : []);
+  }
+
+  #readFollowers(): string[] {
+    const file = this.#followersFile;
+    if (!existsSync(file)) return [];
+    const { data } = z.array(z.string()).safeParse(readJsonFile(file, { code: "config-invalid" }));
+    if (data !== undefined) return data;
+    throw new AppError("config-invalid", `${file} is not a list of stores`, { hint: "Copy it back from your backup." });
+  }
+
+  #writeFollowers(stores: readonly string[]): void {
+    if (stores.length > 0) writeSecret(this.#followersFile, `${JSON.stringify(stores, undefined, 2)}\n`);
+    else removeDurably(this.#followersFile);
   }
 
   #readCredentials(): SavedCredentials {
@@ -104,6 +134,19 @@ export class OwnStoreSecrets {
 
 export function hasS3Identity(variables: Variables = {}): boolean {
   return Object.keys(variables).some((name) => CREDENTIAL_VARIABLE.test(name));
+}
+
+/** Returns the access key in `variables`, unless an agent would prefer a profile to it for the store at `url`. */
+export function accessKeyIn(variables: Variables | undefined, url: string): S3Credentials | undefined {
+  const {
+    AWS_ACCESS_KEY_ID: id,
+    AWS_SECRET_ACCESS_KEY: secret,
+    AWS_SESSION_TOKEN: token,
+    AWS_PROFILE,
+  } = variables ?? {};
+  const usesProfile = AWS_PROFILE !== undefined || new URL(url).searchParams.has("profile");
+  if (!id || !secret || usesProfile) return undefined;
+  return { accessKeyId: id, secretAccessKey: secret, ...(token === undefined ? {} : { sessionToken: token }) };
 }
 
 /** Retired regions and clusters without hosts count too, because they may yet be restored from the shared store. */
@@ -150,14 +193,20 @@ export function readCredentialsFile(path: string): S3Credentials {
 
 /**
  * Throws `store-differs` if `url` is, contains or lies inside another store of the fleet, because one store's
- * credentials would then reach the other's objects. `cluster` is undefined if `url` is to be the shared store.
+ * credentials would then reach the other's objects. `cluster` is undefined if `url` is to be the fleet's URL.
  */
 export function assertSeparateStore(plan: FleetPlan, url: string, cluster: string | undefined): void {
   const place = placeOfStore(url);
-  for (const [owner, other] of [[undefined, plan.checkpoints] as const, ...Object.entries(plan.own_stores ?? {})]) {
+  const fleetUrl = plan.cluster_stores?.url;
+  if (cluster !== undefined && isClusterStore(fleetUrl, cluster, url)) return;
+  // The stores below the fleet's URL move with it.
+  const moving = cluster === undefined ? [...clustersBelow(plan), ...clustersBelow(plan, url)] : [];
+  const own = Object.entries(plan.own_stores ?? {}).filter(([owner]) => !moving.includes(owner));
+  for (const [owner, other] of [[undefined, fleetUrl ?? plan.checkpoints] as const, ...own]) {
     if (owner === cluster || other === undefined) continue;
     if (!place.startsWith(placeOfStore(other)) && !placeOfStore(other).startsWith(place)) continue;
-    const whose = owner === undefined ? "the fleet's shared store" : `the store of ${owner}`;
+    const whose =
+      owner === undefined ? `the fleet's ${fleetUrl === undefined ? "shared store" : "URL"}` : `the store of ${owner}`;
     throw new AppError("store-differs", `${url} overlaps with ${other}, which is ${whose}`, {
       hint: "Use another bucket, or a prefix or directory beside that store. Separate stores cannot be merged.",
     });

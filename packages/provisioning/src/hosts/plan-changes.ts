@@ -3,12 +3,16 @@
  * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
  * back. A host is forgotten instead if another agent has taken its ports meanwhile.
  */
+import type { Choices } from "./fleet-choices.ts";
 import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.ts";
 import type { FleetPlan, FleetHost } from "./fleet-plan.ts";
 
 /** Settings that are left out stay as they are. `false` removes one. */
 export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
   Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
+
+/** The choices with which `patina fleet init` begins a fleet. */
+export const NEW_FLEET = { origin: "presumed-new", cluster_stores: { mode: "encrypted" } } as const satisfies Choices;
 
 export function emptyPlan(): FleetPlan {
   return { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] };

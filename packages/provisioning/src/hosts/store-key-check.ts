@@ -75,6 +75,6 @@ function unadoptedKey({ dir }: FleetFiles, url: string, path: string): AppError 
 
 function lostKey({ dir, keys }: FleetFiles, store: string): AppError {
   return new AppError("sealing-mismatch", `${keys.path} is missing, and it is the key of ${store}`, {
-    hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(dir, "fleet.json")}.`,
+    hint: `Find it in your backup, or as a host's checkpoint-*.json, and run \`patina fleet init --checkpoint-key FILE\`. To go on without a key, delete the line "sealed_store" in ${join(dir, "fleet.json")}.`,
   });
 }

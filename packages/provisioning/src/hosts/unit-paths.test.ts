@@ -13,6 +13,7 @@ test("a mounted store and a socket's directory are awaited and writable, and a b
   };
   const written = writtenDirs({ ...config, checkpoint: { store: "file:///mnt/my%20nfs/" } });
   expect(written).toEqual(["/var/lib/patina/iad", "/srv/corrosion", "/mnt/my nfs"]);
+  expect(writtenDirs({ ...config, checkpoint: { store: "file:///mnt/my%20nfs/by-cluster/iad" } })).toEqual(written);
   expect(writtenDirs({ ...config, checkpoint: { store: "s3://bucket/prefix" } })).toHaveLength(2);
   expect(linesOf(dropInText(["/mnt/100% nfs"], ["/usr/bin", "/opt/patina"]))).toEqual([
     'RequiresMountsFor="/mnt/100%% nfs"',

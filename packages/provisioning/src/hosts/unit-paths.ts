@@ -5,6 +5,7 @@
  */
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { splitStorePath } from "@patina/checkpoint";
 import { z } from "zod";
 
 /** The configuration keys that name a path to which the agent writes. */
@@ -29,7 +30,8 @@ export function isHiddenByUnits(path: string): boolean {
  */
 export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z.infer<typeof writingKeys>): string[] {
   const sockets = [/^unix:(.+)/.exec(api.local?.address ?? "")?.[1], corrosion?.admin_socket];
-  const store = checkpoint?.store.startsWith("file:") === true ? [fileURLToPath(checkpoint.store)] : [];
+  const store =
+    checkpoint?.store.startsWith("file:") === true ? [splitStorePath(fileURLToPath(checkpoint.store)).volume] : [];
   const dirs = [dirname(nodeDir), ...sockets.flatMap((path) => (path === undefined ? [] : dirname(path))), ...store];
   return [...new Set(dirs.map((dir) => resolve(dir)))];
 }

@@ -1,7 +1,9 @@
 /** Defines the `patina checkpoint` command group, and implements `create`, `list` and `info`. */
 import { openStore } from "@patina/backup";
+import { asAppError } from "@patina/base";
 import {
   type CatalogEntry,
+  clusterStoreUrl,
   hasLeft,
   listAllCheckpoints,
   listCheckpoints,
@@ -18,6 +20,7 @@ import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../../colours.ts";
 import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { clustersStoredBelow, locateNamedStore } from "../../contexts/named-store.ts";
 import { loadFleet, loadFleetForReading } from "../../options/options.ts";
 import { checkpointArgument } from "../../options/typed-times.ts";
 import { note, print, renderTable, seconds } from "../../output.ts";
@@ -169,13 +172,38 @@ async function listThroughLocalAgents(fleet: Fleet, clusters: readonly string[])
 
 async function listAt(url: string, options: ClusterFlags & { keyFile?: string }): Promise<Map<string, CatalogEntry[]>> {
   const cluster = options.global === true ? "global" : options.region;
-  const objects = await openStore({ ...(await withSavedSecrets(url, options)), cluster });
-  if (cluster !== undefined) return new Map([[cluster, await listCheckpoints(objects, cluster)]]);
+  if (cluster !== undefined) {
+    const objects = await openStore(await locateNamedStore(url, cluster, options));
+    return new Map([[cluster, await listCheckpoints(objects, cluster)]]);
+  }
+  const below = await clustersStoredBelow(url, options);
+  if (below.length > 0) return listBelow(url, below, options);
+  const objects = await openStore(await withSavedSecrets(url, options));
   const byCluster = await listAllCheckpoints(objects);
   for (const name of byCluster.keys()) {
     if (!(await hasLeft(objects, name))) continue;
     note(`${name} is left out, because it has moved to another store.`);
     byCluster.delete(name);
+  }
+  return byCluster;
+}
+
+/** One key file opens only one of these stores, so the others are left out. It is an error if no store opens. */
+async function listBelow(
+  url: string,
+  clusters: readonly string[],
+  options: ClusterFlags & { keyFile?: string },
+): Promise<Map<string, CatalogEntry[]>> {
+  const byCluster = new Map<string, CatalogEntry[]>();
+  for (const cluster of clusters) {
+    const location = { ...(await withSavedSecrets(clusterStoreUrl(url, cluster), options)), cluster };
+    try {
+      byCluster.set(cluster, await listCheckpoints(await openStore(location), cluster));
+    } catch (thrown) {
+      const { code, message } = asAppError(thrown);
+      if (!code.startsWith("sealing-") || (byCluster.size === 0 && cluster === clusters.at(-1))) throw thrown;
+      note(`${cluster} is left out, because ${message}.`);
+    }
   }
   return byCluster;
 }

@@ -6,7 +6,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import type { StoreLocation } from "@patina/backup";
 import { AppError, must } from "@patina/base";
-import { type Manifest, readManifest } from "@patina/checkpoint";
+import { enclosingUrl, type Manifest, readManifest } from "@patina/checkpoint";
 import { type Answer, API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { namedStore, openFleetStore } from "@patina/restore";
@@ -47,9 +47,12 @@ export interface SelectedStore extends Pick<StoreLocation, "store" | "credential
   readonly fleet?: Fleet;
 }
 
-/** Selects one store: by its URL, by its cluster, or because it is the fleet's only store. */
+/** Selects one store: by its URL, by its cluster, or because it is the fleet's only store or encloses all of them. */
 export async function selectStore(given: string | undefined, flags: ClusterFlags): Promise<SelectedStore> {
   const stores = await selectStores(given, flags);
+  const [enclosing, ...others] = new Set(stores.map(({ store }) => enclosingUrl(store)));
+  const isWholeFleet = given === undefined && flags.region === undefined && flags.global !== true;
+  if (isWholeFleet && enclosing !== undefined && others.length === 0) return { store: enclosing, clusters: [] };
   if (stores.length === 1) return must(stores[0], "the only store");
   throw new AppError("bad-request", `the fleet uses several stores: ${stores.map(({ store }) => store).join(", ")}`, {
     hint: "Select one with its URL, --region or --global.",

@@ -2,10 +2,9 @@
 import { AppError } from "@patina/base";
 import { type FleetStore, type Probe, probeAccess, untestedAccess } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER, isSameStore, placeOfStore } from "@patina/operator";
+import { accessKeyIn } from "@patina/provisioning";
 import { namedStore } from "@patina/restore";
 import { savedVariablesFor, usesSavedCredentials } from "../../contexts/directory-store.ts";
-
-type Variables = Readonly<Record<string, string | undefined>>;
 
 /** The SDK sends requests to this address if a store's URL has no `endpoint`. */
 const ENDPOINT_VARIABLES = ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
@@ -22,10 +21,12 @@ export async function probeOtherStores(fleet: Fleet, url: string, named: string 
     const variable = ENDPOINT_VARIABLES.find((name) => (saved?.variables[name] ?? process.env[name]) !== undefined);
     if (variable !== undefined && !new URL(url).searchParams.has("endpoint"))
       return untestedAccess(`${variable} may send a key to another endpoint. Name the endpoint in the stores' URLs`);
+    const variables = usesSavedCredentials() ? saved?.variables : undefined;
     const storeAt = (at: string): FleetStore => ({
       name: nameOf(fleet, at),
       url: at,
-      credentials: isSameStore(at, saved?.shared) ? sharedKeyIn(saved?.variables, at) : ownKeyIn(fleet, at),
+      credentials:
+        saved?.followers.some((it) => isSameStore(it, at)) === true ? accessKeyIn(variables, at) : ownKeyIn(fleet, at),
     });
     return await probeAccess(storeAt(url), urls.slice(1).map(storeAt));
   } catch (thrown) {
@@ -56,17 +57,4 @@ function nameOf(fleet: Fleet, url: string): string {
 
 function ownKeyIn({ ownStores = {} }: Fleet, url: string): FleetStore["credentials"] {
   return Object.values(ownStores).find(({ store }) => isSameStore(store, url))?.credentials;
-}
-
-/** Agents prefer a profile to the key in their variables. */
-function sharedKeyIn(variables: Variables | undefined, url: string): FleetStore["credentials"] {
-  const {
-    AWS_ACCESS_KEY_ID: id,
-    AWS_SECRET_ACCESS_KEY: secret,
-    AWS_SESSION_TOKEN: token,
-    AWS_PROFILE,
-  } = variables ?? {};
-  const usesProfile = AWS_PROFILE !== undefined || new URL(url).searchParams.has("profile");
-  if (!id || !secret || usesProfile || !usesSavedCredentials()) return undefined;
-  return { accessKeyId: id, secretAccessKey: secret, ...(token === undefined ? {} : { sessionToken: token }) };
 }

@@ -21,12 +21,12 @@ import {
   type StoreRole,
 } from "@patina/checkpoint";
 import { shellWord } from "@patina/health";
-import { groupIdOf } from "@patina/provisioning";
+import { type FleetDir, groupIdOf } from "@patina/provisioning";
 import { newDbId, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../../colours.ts";
 import { readCaFingerprints } from "../../contexts/claimant.ts";
-import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { locateNamedStore } from "../../contexts/named-store.ts";
 import { withCommon } from "../../options/options.ts";
 import { outputOption } from "../../options/output-option.ts";
 import { passRegionTo, withRegion } from "../../options/region-option.ts";
@@ -174,10 +174,10 @@ async function adopt(
       hint: `Pass the cluster's CA certificate, such as patina-fleet/authorities/${cluster}/ca.crt.`,
     });
   }
-  const objects = await openStore({ ...(await withSavedSecrets(url, { keyFile })), cluster });
+  const objects = await openStore(await locateNamedStore(url, cluster, { keyFile }));
   // This comes first, so that an interruption cannot leave a fleet that owns the checkpoints and prunes them.
   if (ca !== undefined && (await listCheckpoints(objects, cluster)).length > 0)
-    await suspendDefaultRetention(cluster, ca).catch((thrown: unknown) => warnOfPruning(messageOf(thrown)));
+    await continueFormerFleet(cluster, ca, objects.url);
   const overridesFormerOwner = true;
   await claimStore(objects, cluster, newOwner, overridesFormerOwner);
   note(
@@ -185,19 +185,35 @@ async function adopt(
   );
 }
 
-/**
- * Turns pruning off in the fleet directory that has this CA, unless the operator has chosen a retention. The former
- * fleet may have kept every checkpoint, and the default policy would delete most of them.
- */
-async function suspendDefaultRetention(cluster: string, caFile: string): Promise<void> {
-  const { FleetDir } = await import("../../contexts/provisioning.ts");
+/** Records in the fleet directory with this CA that its fleet replaces the one whose checkpoints are in `store`. */
+async function continueFormerFleet(cluster: string, caFile: string, store: string): Promise<void> {
+  let fleet: FleetDir;
+  try {
+    fleet = await fleetDirWith(cluster, caFile);
+    suspendDefaultRetention(fleet);
+  } catch (thrown) {
+    return warnOfPruning(messageOf(thrown));
+  }
+  await (await import("../fleet/cluster-stores.ts")).followAdoptedStore(fleet, store);
+}
+
+async function fleetDirWith(cluster: string, caFile: string): Promise<FleetDir> {
+  const { FleetDir: Directory } = await import("../../contexts/provisioning.ts");
   const { PATINA_FLEET_DIR = "patina-fleet" } = process.env;
   const adopted = readCaFingerprints(caFile);
   // A fleet directory has the CA as authorities/CLUSTER/ca.crt and as operator/CLUSTER.ca.crt.
   const fleet = [join(caFile, "../../.."), join(caFile, "../.."), PATINA_FLEET_DIR]
-    .map((dir) => new FleetDir(dir))
+    .map((dir) => new Directory(dir))
     .find((it) => readCaFingerprints(join(it.authorityDir(cluster), "ca.crt")).some((ca) => adopted.includes(ca)));
-  if (fleet === undefined) return warnOfPruning("no fleet directory with this CA was found");
+  if (fleet !== undefined) return fleet;
+  throw new AppError("fleet-unknown", "no fleet directory with this CA was found");
+}
+
+/**
+ * Turns pruning off, unless the operator has chosen a retention. The former fleet may have kept every checkpoint, and
+ * the default policy would delete most of them.
+ */
+function suspendDefaultRetention(fleet: FleetDir): void {
   const plan = fleet.read();
   if (plan.retention !== undefined) return;
   fleet.write({ ...plan, retention: "none" });

@@ -21,6 +21,7 @@ import { writeSecret } from "@patina/system";
 import { pc } from "../../colours.ts";
 import { type PortFlags, portsFrom } from "../../options/port-options.ts";
 import { note } from "../../output.ts";
+import { prepareStoreForHost } from "./cluster-stores.ts";
 import { installStep, readDebianFile } from "./debian-package.ts";
 import { deliveriesFor, deliverOverSsh, distributeBundles, prepareAndJoin, type SshFlags } from "./delivery.ts";
 import { admitToDelivery } from "./revoked-neighbour.ts";
@@ -42,12 +43,12 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   const { dir, address, out = `${name}.machine` } = flags;
   checkAddressAndName(address, name);
   const fleet = new FleetDir(dir);
-  const plan = fleet.read(cluster);
+  const listed = fleet.read(cluster);
   const preparation =
     flags.install === undefined ? undefined : installStep(readDebianFile(flags.install, "--install", PACKAGE_HINT));
 
   const isThisHost = (host: FleetHost): boolean => host.cluster === cluster && host.name === name;
-  const previousEntry = plan.machines.find(isThisHost);
+  const previousEntry = listed.machines.find(isThisHost);
   // A signer that is added again remains a signer, because its host still has the signing key.
   const signer = flags.signer ?? previousEntry?.signer;
   const days = flags.days ?? previousEntry?.days;
@@ -57,7 +58,10 @@ export async function addHost(cluster: string, name: string, flags: AddFlags): P
   const ports = portsFrom(flags, previousEntry?.ports);
   // A recorded URL would send commands to the former port.
   if (flags.apiPort !== undefined) delete keptFields.api;
-  const { plan: nextPlan, machine } = withHost(plan, { ...keptFields, cluster, name, address, ports, signer, days });
+  const wanted = { ...keptFields, cluster, name, address, ports, signer, days };
+  await prepareStoreForHost(fleet, withHost(listed, wanted).plan, cluster);
+  const plan = fleet.read();
+  const { plan: nextPlan, machine } = withHost(plan, wanted);
 
   // Other hosts need new bundles to learn of a new signer, or of a signer's new address.
   const isNewSigner = signer === true && entryAtSameAddress?.signer !== true;

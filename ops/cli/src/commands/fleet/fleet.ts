@@ -58,9 +58,15 @@ function defineInit(fleet: Command): void {
     ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
   );
   withLocations(command)
+    .addOption(
+      new Option("--no-encrypt", "keep all clusters' checkpoints in one store, without a key").conflicts([
+        "sign",
+        "checkpointKey",
+      ]),
+    )
     .option(
       "--checkpoints <url>",
-      "the checkpoint store of all clusters without their own: s3://bucket/prefix?region=…, or a file:///directory that all hosts share",
+      "where the clusters keep their checkpoints: s3://bucket/prefix?region=…, or a file:///directory that all hosts share; in a new fleet, each cluster gets its own prefix there, and its own key for encryption",
     )
     .addOption(
       new Option(

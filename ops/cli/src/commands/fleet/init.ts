@@ -8,22 +8,28 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
-import { openObjectStore, type RetentionName } from "@patina/checkpoint";
+import { enclosingUrl, openObjectStore, outOfReachError, type RetentionName } from "@patina/checkpoint";
 import { shellWord } from "@patina/health";
-import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
+import { GLOBAL_CLUSTER, isSameStore, placeOfStore } from "@patina/operator";
 import {
   AGENT_PORTS,
   assertSeparateStore,
+  checkpointsUrlOf,
   CLUSTER_NAME,
   FleetDir,
   type FleetPlan,
+  isPresumedNew,
+  type KeyChoice,
+  NEW_FLEET,
   variablesSchema,
+  withLayout,
 } from "@patina/provisioning";
 import { pc } from "../../colours.ts";
 import { missingRegionError } from "../../options/region-option.ts";
 import { note } from "../../output.ts";
+import { chooseClusterStores, noteIfRebuilt, readLayout, saveWithStores } from "./cluster-stores.ts";
 import { remindToBackUpSettings } from "./settings.ts";
-import { assertUnsharedKey, type KeyFlags, keyForInit, makeKeyCurrent } from "./store-key.ts";
+import { assertUnsharedKey, type KeyFlags, keyForInit, makeKeyCurrent, requestOf } from "./store-key.ts";
 
 export interface InitFlags extends KeyFlags {
   readonly region?: readonly string[];
@@ -62,26 +68,65 @@ export async function init(flags: InitFlags): Promise<void> {
   if (fleet.isNew && regions.length === 0) throw missingRegionError(false);
   const locations = Object.fromEntries(location.map((text) => parseLocationFlag(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
-  const settings = { checkpoints, retention, locations, standalone, dns, register };
-  fleet.planWith(regions, settings); // Rejects invalid settings before anything is written.
+  const settings = { retention, locations, standalone, dns, register };
+  const planned = { ...fleet.planWith(regions, settings), ...(fleet.isNew && NEW_FLEET) };
   if (before !== undefined) checkSecondRegion(before, regions);
-  if (before !== undefined && checkpoints !== undefined) assertSeparateStore(before, checkpoints, undefined);
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);
-  const key = await keyForInit(fleet, before, flags);
+  const { plan, stores } = await withCheckpoints(fleet, planned, flags, variables);
+  const url = checkpointsUrlOf(plan);
+  const key = plan.cluster_stores === undefined ? await keyForInit(fleet, before, url, flags) : undefined;
   if (before !== undefined && key !== undefined) assertUnsharedKey(fleet, key.ring, undefined);
 
-  // Write the directory. `prepare` saves the key before `fleet.init` writes the settings. In the opposite order, an
+  // Write the directory. `prepare` saves the key before the settings are written. In the opposite order, an
   // interruption would leave settings without a key, and the fleet would appear to use no key.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
-  const after = await fleet.init(regions, settings);
+  await saveWithStores(fleet, plan, stores);
+  const after = fleet.read();
+  noteIfRebuilt(planned, after);
   if (before !== undefined) noteRelistedHosts(before, after); // Adding a retired region brings its hosts back.
   // The settings now name the key's checkpoint store, so the fleet can start to use the saved key.
   if (key !== undefined) makeKeyCurrent(fleet, key, flags);
 
-  if (after.machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
+  if (after.machines.length > 0) noteOtherStore(checkpointsUrlOf(planned), url);
   noteReplacedFlags(before?.register, register);
   noteNextSteps(fleet, after, flags);
+}
+
+/** Applies `--checkpoints` and the key's flags to the plan, and chooses the clusters' stores. Saves nothing. */
+async function withCheckpoints(
+  fleet: FleetDir,
+  before: FleetPlan,
+  flags: InitFlags,
+  variables: Record<string, string> | undefined,
+): Promise<{ plan: FleetPlan; stores: ReturnType<typeof chooseClusterStores> }> {
+  const { checkpoints: given } = flags;
+  const choice = keyChoiceOf(flags);
+  const mode = choice === "plain" || choice === "file" ? undefined : choice;
+  const former = checkpointsUrlOf(before);
+  const hasClusterStores = before.cluster_stores !== undefined;
+  // Agents know only their cluster's URL, so their messages and configuration name that one.
+  const url = given === undefined ? former : ((hasClusterStores ? enclosingUrl(given) : undefined) ?? given);
+  if (url === undefined && choice !== undefined && choice !== "plain")
+    throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
+  if (given !== undefined) assertSeparateStore(before, url ?? given, undefined);
+
+  const mayChangeLayout = isPresumedNew(before)
+    ? (given ?? choice) !== undefined
+    : hasClusterStores && (choice !== undefined || placeOfStore(url ?? "") !== placeOfStore(former ?? ""));
+  const found =
+    url !== undefined && mayChangeLayout ? await readLayout(url, variables ?? fleet.variables()) : undefined;
+  const plan = withLayout(before, url, choice, found);
+  if (found?.kind === "out-of-reach" && plan.cluster_stores?.url !== undefined)
+    throw outOfReachError(plan.cluster_stores.url);
+  return { plan, stores: chooseClusterStores(fleet, { before, after: plan }, found, mode) };
+}
+
+function keyChoiceOf(flags: InitFlags): KeyChoice {
+  const request = requestOf(flags);
+  if (request.kind === "generate") return request.mode;
+  if (request.kind === "file") return "file";
+  return flags.encrypt === false ? "plain" : undefined;
 }
 
 /**

@@ -7,14 +7,14 @@
  * 4. Create new join bundles, so that the hosts' configuration files name the new store too.
  *
  * With `--region` or `--global`, one cluster moves to a store of its own. Otherwise, the clusters of the shared store
- * move together.
+ * move together, or the stores below the fleet's URL move one after the other.
  *
  * An interrupted move continues when the command is run again. Nothing is deleted in the former store.
  */
 import { AppError, EXIT } from "@patina/base";
-import { type Copied, type KeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
+import { clusterStoreUrl, type Copied, type KeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER, isSameStore, useCaller, withOnlyClusters } from "@patina/operator";
-import { assertSeparateStore, FleetDir, type FleetPlan, hasOnlyOwnStores } from "@patina/provisioning";
+import { assertSeparateStore, clustersBelow, FleetDir, type FleetPlan, hasOnlyOwnStores } from "@patina/provisioning";
 import { copyAndCommitMove, type StoreAccess, switchAgents } from "@patina/restore";
 import type { Command } from "commander";
 import { pc } from "../../colours.ts";
@@ -32,7 +32,7 @@ import {
 } from "./own-store.ts";
 import { assertNoneCompromised } from "./revoked-neighbour.ts";
 import { remindToBackUpSettings } from "./settings.ts";
-import { prepareKeyForMove, remindToBackUpKey } from "./store-key.ts";
+import { prepareKeyForMove, remindToBackUpKey, requestOf } from "./store-key.ts";
 
 /** A progress line is printed each time this many records have been copied. */
 const PROGRESS_EVERY = 1000;
@@ -60,15 +60,28 @@ export function addMoveStore(fleet: Command): void {
         });
       const dir = new FleetDir(flags.dir);
       const plan = dir.read(flags.region);
-      if (flags.region === undefined) assertSharedStoreInUse(plan);
-      assertNoneCompromised(plan.machines.filter((host) => isMoving(plan, flags, host.cluster)));
-      const agents = withOnlyClusters(dir.agents(), (cluster) => isMoving(plan, flags, cluster));
+      assertSeparateStore(plan, openObjectStore(url).url, flags.region);
+      const below = flags.region === undefined ? clustersMovingWithUrl(plan, url, flags) : [];
+      if (flags.region === undefined && below.length === 0) assertSharedStoreInUse(plan);
+      const isMoving = (cluster: string): boolean => below.includes(cluster) || isInMovingStore(plan, flags, cluster);
+      assertNoneCompromised(plan.machines.filter((host) => isMoving(host.cluster)));
+      const agents = withOnlyClusters(dir.agents(), isMoving);
       useCaller(agents, process.env);
       // The audit event is recorded in the global tier, or in the first region if no routers move.
       const [auditCluster = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
       const event = new CommandAuditEvent(agents, auditCluster, "move-store", `to ${openObjectStore(url).url}`);
       await event.begin("Nothing was deleted in either store. Run the command again to continue the move.");
-      await event.runAndRecordOutcome(async () => moveStore(dir, agents, url, flags));
+      await event.runAndRecordOutcome(async () => {
+        if (below.length > 0) await moveClusterStores(dir, below, url, flags);
+        else await moveStore(dir, agents, url, flags);
+        remindToBackUpSettings();
+        noteNextSteps(flags.region);
+        await distributeBundles(
+          dir,
+          dir.read().machines.filter((host) => isMoving(host.cluster)),
+          flags,
+        );
+      });
     });
 }
 
@@ -79,23 +92,53 @@ function assertSharedStoreInUse(plan: FleetPlan): void {
   });
 }
 
-function isMoving({ own_stores: own }: FleetPlan, { region: alone }: MoveFlags, cluster: string): boolean {
+function isInMovingStore({ own_stores: own }: FleetPlan, { region: alone }: MoveFlags, cluster: string): boolean {
   return alone === undefined ? own?.[cluster] === undefined : cluster === alone;
 }
 
-/** `fleet` has only the agents that move. */
-async function moveStore(dir: FleetDir, fleet: Fleet, url: string, flags: MoveFlags): Promise<void> {
+/** Includes the clusters that an interrupted run has already moved below `url`. */
+function clustersMovingWithUrl(plan: FleetPlan, url: string, { checkpointKey }: MoveFlags): string[] {
+  const clusters = [...new Set([...clustersBelow(plan, url), ...clustersBelow(plan)])];
+  if (clusters.length === 0 || checkpointKey === undefined) return clusters;
+  throw new AppError("bad-request", "each cluster of this fleet has its own key, so --checkpoint-key cannot apply", {
+    hint: "Generate new keys with --encrypt, or move one cluster with --region or --global.",
+  });
+}
+
+/** The fleet's URL changes last, because it tells a repeated run which clusters still have to move. */
+async function moveClusterStores(dir: FleetDir, clusters: string[], url: string, flags: MoveFlags): Promise<void> {
+  const { own_stores: own = {}, cluster_stores: stores } = dir.read();
+  noteOwnStores(Object.keys(own).filter((it) => !clusters.includes(it)));
+  for (const cluster of clusters) {
+    const agents = withOnlyClusters(dir.agents(), (it) => it === cluster);
+    await moveStore(dir, agents, clusterStoreUrl(url, cluster), { ...flags, region: cluster, fleetUrl: url });
+  }
+  const request = requestOf(flags);
+  const mode = request.kind === "generate" ? request.mode : (stores?.mode ?? "encrypted");
+  dir.write({ ...dir.read(), cluster_stores: { url, mode } });
+}
+
+function noteOwnStores(clusters: readonly string[]): void {
+  if (clusters.length > 0) note(`These clusters keep their own stores: ${clusters.join(", ")}.`);
+}
+
+/** `fleet` has only the agents that move. `fleetUrl` is set if this is one step in the move to that URL. */
+async function moveStore(
+  dir: FleetDir,
+  fleet: Fleet,
+  url: string,
+  { fleetUrl, ...flags }: MoveFlags & { readonly fleetUrl?: string },
+): Promise<void> {
   const { region: cluster } = flags;
   const plan = dir.read();
   const from = await currentStore(dir, cluster);
   const store = openObjectStore(url).url; // The URL in its normalised form.
-  assertSeparateStore(plan, store, cluster);
   // The directory already names the new store if an earlier run got past the copying.
   const isAlreadyCopied = openObjectStore(from.url).url === store;
   if (!isAlreadyCopied && isSameStore(from.url, url)) {
     const command =
-      cluster === undefined
-        ? `patina fleet init --checkpoints '${url}'`
+      cluster === undefined || fleetUrl !== undefined
+        ? `patina fleet init --checkpoints '${fleetUrl ?? url}'`
         : `patina fleet set-store '${url}' --region ${cluster}`;
     throw new AppError("store-differs", `${store} is the fleet's current store with different parameters`, {
       hint: `To change them, run \`${command}\` and \`patina fleet renew\`. A move needs an empty bucket or prefix.`,
@@ -107,12 +150,16 @@ async function moveStore(dir: FleetDir, fleet: Fleet, url: string, flags: MoveFl
     cluster === undefined
       ? { url: isAlreadyCopied ? from.url : url, ring: await prepareKeyForMove(dir, store, flags, progress) }
       : {
-          ring: await prepareOwnStoreForMove(dir, { cluster, store }, flags, progress),
+          ring: await prepareOwnStoreForMove(
+            dir,
+            { cluster, store, isWithFleet: fleetUrl !== undefined },
+            flags,
+            progress,
+          ),
           ...ownAccess(dir, cluster, store),
         };
   const separate = Object.keys(plan.own_stores ?? {}).filter((it) => it !== cluster);
-  if (cluster === undefined && separate.length > 0)
-    note(`These clusters keep their own stores: ${separate.join(", ")}.`);
+  if (cluster === undefined) noteOwnStores(separate);
   if (!isAlreadyCopied) {
     const copied = await copyAndCommitMove({
       fleet,
@@ -135,13 +182,9 @@ async function moveStore(dir: FleetDir, fleet: Fleet, url: string, flags: MoveFl
   note(pc.dim("switching the agents"));
   reportSwitch(store, cluster, await switchAgents(fleet, to, cluster));
   if (to.ring !== undefined) remindToBackUpKey(cluster === undefined ? dir : dir.secretsOf(cluster));
-  remindToBackUpSettings();
   // A repeated run no longer knows which store the cluster has left.
   if (cluster !== undefined && (isAlreadyCopied || plan.own_stores?.[cluster] === undefined))
     leaveSharedStore(dir, cluster);
-  noteNextSteps(cluster);
-  const hosts = dir.read().machines.filter((host) => isMoving(plan, flags, host.cluster));
-  await distributeBundles(dir, hosts, flags);
 }
 
 /** Returns the store that the fleet directory names for a cluster, or the shared store. */

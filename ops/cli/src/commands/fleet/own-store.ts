@@ -4,7 +4,7 @@
  * credentials with which `patina fleet move-store` moves one running cluster.
  */
 import { AppError, must } from "@patina/base";
-import { type KeyRing, openObjectStore, type S3Credentials } from "@patina/checkpoint";
+import { clusterStoreUrl, type KeyRing, openObjectStore, type S3Credentials } from "@patina/checkpoint";
 import { clusterFlag } from "@patina/health";
 import { placeOfStore } from "@patina/operator";
 import {
@@ -12,7 +12,9 @@ import {
   FleetDir,
   hasOnlyOwnStores,
   hasS3Identity,
+  isClusterStore,
   readCredentialsFile,
+  type StoreCredentials,
 } from "@patina/provisioning";
 import type { Command } from "commander";
 import { withDir } from "../../options/dir-option.ts";
@@ -49,7 +51,7 @@ export function withOwnStoreOptions(command: Command, regionHelp: string): Comma
 
 export function addSetStore(fleet: Command): void {
   withOwnStoreOptions(withDir(fleet.command("set-store")), "the region that gets the store")
-    .description("give a new cluster its own checkpoint store and key, or replace that store's credentials")
+    .description("give a new cluster another checkpoint store or key, or give a cluster's store its own credentials")
     .argument("[url]", "a bucket, prefix or directory that no other cluster uses (default: the cluster's own store)")
     .option("--replace", "replace the lost store of a cluster that has hosts, without copying any checkpoint")
     .action(setStore);
@@ -62,7 +64,9 @@ async function setStore(url: string | undefined, flags: OwnStoreFlags & { readon
   const plan = fleet.read(cluster);
   const where = clusterFlag(cluster);
   const own = plan.own_stores?.[cluster];
-  const store = url === undefined ? own : openObjectStore(url).url;
+  const fleetUrl = plan.cluster_stores?.url;
+  const named = url ?? own ?? (fleetUrl === undefined ? undefined : clusterStoreUrl(fleetUrl, cluster));
+  const store = named === undefined ? undefined : openObjectStore(named).url;
   if (store === undefined)
     throw new AppError("bad-request", `${cluster} has no store of its own yet`, {
       hint: "Add the store's URL. To replace the shared store's credentials, use `patina fleet init --env NAME`.",
@@ -105,23 +109,28 @@ export function forgetAbandonedSharedStore(fleet: FleetDir): void {
   note(`No cluster is left in ${plan.checkpoints}, so the fleet no longer has a shared store.`);
 }
 
-/** Chooses and saves the secrets for a cluster's move to `store`. A repeated run keeps those of the first. */
+/**
+ * Chooses and saves the secrets for a cluster's move to `store`. A repeated run keeps those of the first. A cluster that
+ * moves with the fleet's URL keeps its credentials, and also its key unless a flag asks for a new one.
+ */
 export async function prepareOwnStoreForMove(
   fleet: FleetDir,
-  { cluster, store }: { readonly cluster: string; readonly store: string },
+  { cluster, store, isWithFleet }: { readonly cluster: string; readonly store: string; readonly isWithFleet: boolean },
   flags: OwnStoreFlags,
   progress: MoveProgress,
 ): Promise<KeyRing> {
   const secrets = fleet.secretsOf(cluster);
   const savedKey = secrets.keys.readPreparedFor(store);
-  const request = keyRequestOf(flags, savedKey ?? progress.currentKey);
+  const request = isWithFleet ? requestOf(flags) : keyRequestOf(flags, savedKey ?? progress.currentKey);
   const key = must(await chooseKeyForMove(request, { ...progress, newStore: store, savedKey }), "a key");
-  if (!progress.isAlreadyCopied && isSameKey(key, progress.currentKey))
+  if (!isWithFleet && !progress.isAlreadyCopied && isSameKey(key, progress.currentKey))
     throw new AppError("sealing-mismatch", `this is the key of the store that ${cluster} leaves`, {
       hint: "A cluster that moves alone needs a new key. Omit --checkpoint-key to generate one.",
     });
   assertUnsharedKey(fleet, key, cluster);
-  const credentials = chooseCredentials(fleet, cluster, store, flags);
+  const own = fleet.read().own_stores?.[cluster] ?? store;
+  const keepsFollowing = isWithFleet && secrets.savedCredentials(own) === "fleet";
+  const credentials = keepsFollowing ? "fleet" : chooseCredentials(fleet, cluster, store, flags);
   if (!progress.isAlreadyCopied && credentials === undefined && takesCredentials(store))
     assertRoleCanBeTested(fleet, cluster);
   secrets.prepare(store, key, credentials);
@@ -131,7 +140,10 @@ export async function prepareOwnStoreForMove(
 /** Running agents prefer the credentials from their join bundles to a role, but the move's bundles would delete those. */
 function assertRoleCanBeTested(fleet: FleetDir, cluster: string): void {
   const own = fleet.read().own_stores?.[cluster];
-  if (!hasS3Identity(own === undefined ? fleet.variables() : fleet.secretsOf(cluster).variables(own))) return;
+  if (
+    !hasS3Identity(own === undefined ? fleet.variables() : fleet.secretsOf(cluster).variables(own, fleet.variables()))
+  )
+    return;
   const where = clusterFlag(cluster);
   throw new AppError("bad-request", `the agents of ${cluster} would use their current credentials instead of a role`, {
     hint: `Move with a temporary key for the new store, in --credentials FILE. Then run \`patina fleet set-store ${where} --no-credentials\` and \`patina fleet renew ${where} --ssh\`.`,
@@ -149,13 +161,13 @@ function keyRequestOf(flags: KeyFlags, model: KeyRing | undefined): KeyRequest {
   return request.kind === "none" ? { kind: "generate", mode: model?.mode ?? "encrypted" } : request;
 }
 
-/** Without a flag, the cluster keeps the credentials that are saved for it. */
+/** Without a flag, the cluster keeps the credentials that are saved for it. Only its store below the fleet's URL gets the fleet's. */
 function chooseCredentials(
   fleet: FleetDir,
   cluster: string,
   store: string,
   { credentials: file }: OwnStoreFlags,
-): S3Credentials | undefined {
+): StoreCredentials {
   if (typeof file === "string") {
     if (!takesCredentials(store))
       throw new AppError("bad-request", `${store} would not use the credentials in ${file}`, {
@@ -165,11 +177,15 @@ function chooseCredentials(
     noteSharedAccessKey(fleet, cluster, given);
     return given;
   }
-  if (file === false || !takesCredentials(store)) return undefined;
-  const own = fleet.read().own_stores?.[cluster];
+  if (file === false) return undefined;
+  const { own_stores: ownStores, cluster_stores: clusterStores } = fleet.read();
+  const own = ownStores?.[cluster];
   const secrets = fleet.secretsOf(cluster);
+  const hasFleets = own === undefined || secrets.savedCredentials(own) === "fleet";
+  if (hasFleets && isClusterStore(clusterStores?.url, cluster, store)) return "fleet";
+  if (!takesCredentials(store)) return undefined;
   const saved = secrets.credentials(store) ?? secrets.credentials(own ?? store);
-  const losesSharedKey = own === undefined && fleet.variables()?.["AWS_ACCESS_KEY_ID"] !== undefined;
+  const losesSharedKey = hasFleets && fleet.variables()?.["AWS_ACCESS_KEY_ID"] !== undefined;
   if (saved !== undefined || !losesSharedKey) return saved;
   throw new AppError(
     "bad-request",

@@ -4,7 +4,7 @@
  * every host. The commands name each secret by a variable or a file, so they can be kept in version control.
  */
 import { clusterFlag, shellWord } from "@patina/health";
-import { FleetDir, type FleetPlan, hasS3Identity } from "@patina/provisioning";
+import { checkpointsUrlOf, FleetDir, type FleetPlan, hasS3Identity, isClusterStore } from "@patina/provisioning";
 import { note, type OutputFormat, print } from "../../output.ts";
 
 /** A command or some of its flags, with the secrets that the operator has to supply for it. */
@@ -34,14 +34,14 @@ export function printSettings({ dir, output }: { readonly dir: string; readonly 
 }
 
 function initCommand(fleet: FleetDir, plan: FleetPlan): Part {
-  const { regions, locations, standalone, checkpoints, retention, dns, register } = plan;
+  const { regions, locations, standalone, retention, dns, register } = plan;
   const located = Object.entries(locations).filter(([region]) => regions.includes(region));
   const rounded = (degrees: number): number => Number(degrees.toFixed(COORDINATE_DECIMALS));
   return commandOf([
     { text: `patina fleet init ${regions.map(clusterFlag).join(" ")}${standalone === true ? " --standalone" : ""}` },
     ...located.map(([region, { lat, lon }]) => ({ text: `--location ${region}=${rounded(lat)},${rounded(lon)}` })),
-    flag("--checkpoints", checkpoints),
-    fleet.repairAndReadStoreKey() && keyFlag("checkpoint-key.json", "checkpoint-key.json"),
+    flag("--checkpoints", checkpointsUrlOf(plan)),
+    layoutFlag(fleet, plan),
     flag("--retention", retention),
     ...variablesInUse(fleet, plan).map((name) => ({ text: `--env ${name}`, needs: [`the variable ${name}`] })),
     flag("--dns", dns),
@@ -49,11 +49,23 @@ function initCommand(fleet: FleetDir, plan: FleetPlan): Part {
   ]);
 }
 
+function layoutFlag(fleet: FleetDir, plan: FleetPlan): Part | undefined {
+  if (checkpointsUrlOf(plan) === undefined) return undefined;
+  if (plan.cluster_stores !== undefined)
+    return { text: plan.cluster_stores.mode === "signed" ? "--sign" : "--encrypt" };
+  const hasKey = fleet.repairAndReadStoreKey() !== undefined;
+  return hasKey ? keyFlag("checkpoint-key.json", "checkpoint-key.json") : { text: "--no-encrypt" };
+}
+
 function setStoreCommand(fleet: FleetDir, cluster: string, url: string): Part {
   const file = `${cluster}.env`;
+  const key = keyFlag(`${cluster}.checkpoint-key.json`, `stores/${cluster}/checkpoint-key.json`);
+  const isBelowFleetUrl = isClusterStore(fleet.read().cluster_stores?.url, cluster, url);
+  if (isBelowFleetUrl && fleet.secretsOf(cluster).savedCredentials(url) === "fleet")
+    return commandOf([{ text: `patina fleet set-store ${clusterFlag(cluster)}` }, key]);
   return commandOf([
     { text: `patina fleet set-store ${shellWord(url)} ${clusterFlag(cluster)}` },
-    keyFlag(`${cluster}.checkpoint-key.json`, `stores/${cluster}/checkpoint-key.json`),
+    key,
     hasS3Identity(fleet.storeOf(cluster).variables)
       ? { text: `--credentials ${file}`, needs: [`./${file}, with an access key for the store of ${cluster}`] }
       : { text: "--no-credentials" },
@@ -61,8 +73,8 @@ function setStoreCommand(fleet: FleetDir, cluster: string, url: string): Part {
 }
 
 /** The credentials of a shared store stay in the directory after its last cluster has left, but no host gets them. */
-function variablesInUse(fleet: FleetDir, { checkpoints, own_stores: own }: FleetPlan): string[] {
-  const hasOnlyOwnStores = checkpoints === undefined && own !== undefined;
+function variablesInUse(fleet: FleetDir, plan: FleetPlan): string[] {
+  const hasOnlyOwnStores = checkpointsUrlOf(plan) === undefined && plan.own_stores !== undefined;
   return Object.keys(fleet.variables() ?? {}).filter((name) => !(hasOnlyOwnStores && hasS3Identity({ [name]: "" })));
 }
 

@@ -14,6 +14,7 @@ import { type Command, Option } from "commander";
 import { note } from "../../output.ts";
 
 export interface KeyFlags {
+  /** False for `--no-encrypt`, which only `fleet init` has. */
   readonly encrypt?: boolean;
   readonly sign?: boolean;
   readonly checkpointKey?: string;
@@ -43,21 +44,24 @@ export function requestOf({ encrypt, sign, checkpointKey }: KeyFlags): KeyReques
 }
 
 /**
- * Returns the key that the flags of `fleet init` request, if any, without saving the key. Throws `sealing-mismatch` if
- * existing hosts would lose access to their store.
+ * Returns the key that the flags of `fleet init` request for the shared store at `url`, if any, without saving the key.
+ * Throws `sealing-mismatch` if existing hosts would lose access to their store.
  */
 export async function keyForInit(
   { keys }: FleetDir,
   existingFleet: FleetPlan | undefined,
-  flags: KeyFlags & { readonly checkpoints?: string },
+  url: string | undefined,
+  flags: KeyFlags,
 ): Promise<KeyForStore | undefined> {
   const request = requestOf(flags);
-  const url = flags.checkpoints ?? existingFleet?.checkpoints;
   const currentKey = keys.readCurrent();
+  if (flags.encrypt === false && currentKey !== undefined)
+    throw new AppError("sealing-mismatch", `the fleet's checkpoints are ${currentKey.mode} with ${keys.path}`, {
+      hint: "Leave out --no-encrypt, because a fleet cannot give up its key.",
+    });
   // Prefer an earlier run's key to generating a new key, because the operator may have backed up the earlier key.
   const newKey = await obtainKey(request, currentKey ?? keyOfInterruptedRun(keys, url));
-  if (newKey === undefined) return undefined;
-  if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
+  if (newKey === undefined || url === undefined) return undefined;
   if (existingFleet !== undefined) assertHostsKeepAccess(existingFleet, url, request, currentKey, newKey);
   return { store: openObjectStore(url).url, ring: newKey };
 }

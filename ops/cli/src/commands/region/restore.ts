@@ -20,7 +20,7 @@ import {
 import { systemNow } from "@patina/system";
 import { pc } from "../../colours.ts";
 import { storeOwnershipEvidence } from "../../contexts/claimant.ts";
-import { withSavedSecrets } from "../../contexts/directory-store.ts";
+import { locateNamedStore } from "../../contexts/named-store.ts";
 import { confirmOrReportDryRun, confirmUnlessDryRun, type DestructiveFlags } from "../../operations/destructive.ts";
 import { removeOnInterrupt, setInterruptMessage } from "../../operations/interruption.ts";
 import { userAtHost } from "../../operations/operation.ts";
@@ -55,7 +55,7 @@ export async function restore(cluster: string, options: RestoreFlags): Promise<v
     options.source === undefined
       ? undefined
       : await openSource(
-          { ...(await withSavedSecrets(options.source, { ...options, keyFile: options.sourceKeyFile })), cluster },
+          await locateNamedStore(options.source, cluster, { ...options, keyFile: options.sourceKeyFile }),
           note,
         );
   const mode = replace === true ? "replace" : "restore";

@@ -40,6 +40,7 @@ export {
 } from "./hosts/own-stores.ts";
 export { NEW_FLEET, withNeighboursMarked } from "./hosts/plan-changes.ts";
 export { groupIdOf } from "./hosts/agent-user.ts";
+export { composeNamesIn, composeNamesOf, withComposeNames } from "./hosts/compose-names.ts";
 export { enrol } from "./hosts/enrol.ts";
 export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environment-file.ts";
 export { withHost } from "./hosts/fleet-growth.ts";

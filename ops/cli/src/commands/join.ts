@@ -21,6 +21,7 @@ import {
   checkAgent,
   checkShellOnlyVariables,
   checkStaged,
+  composeNamesIn,
   conflictOnHost,
   createUser,
   DEFAULT_DIRECTORIES,
@@ -40,6 +41,7 @@ import {
   type Received,
   restrictEnvironmentFiles,
   startService,
+  withComposeNames,
 } from "@patina/provisioning";
 import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -106,12 +108,14 @@ export function addJoin(program: Command): void {
 
 async function join(sources: readonly string[], flags: JoinFlags): Promise<void> {
   const { etc, data } = flags;
-  const hostRegisterArgs = flags.register === undefined ? undefined : parseRegisterFlags(flags.register);
+  if (flags.register !== undefined) parseRegisterFlags(flags.register); // Bad flags must not enrol the host.
   const received = await receiveHostFiles(sources, flags);
   // If the bundle conflicts with a running agent, `receiveHostFiles` has printed why, and has set the exit status.
   if (received === "conflict") return;
   const { cluster, bundle } = received;
   const config = resolve(etc, `${cluster}.toml`);
+  const ownFlags = flags.register && withComposeNames(flags.register, composeNamesIn(bundle?.config, config));
+  const hostRegisterArgs = ownFlags === undefined ? undefined : parseRegisterFlags(ownFlags);
   const fleetRegisterArgs = bundle?.register === undefined ? undefined : parseRegisterFlags(bundle.register);
   if (bundle !== undefined && planConfig(bundle, flags).isKept) {
     note(

@@ -165,7 +165,7 @@ test("a host gets the fleet's settings, and keeps its own", async () => {
   await outputOf(joinHost());
   expect(variables()).toEqual({ SECRET });
   expect(read("etc/iad.toml")).toContain('[dns]\naddress = "127.0.0.1:8600"');
-  expect(read("etc/iad.register.env")).toContain('\nREGISTER_FLAGS="--docker"');
+  expect(read("etc/iad.register.env")).toContain('\nREGISTER_FLAGS="--docker --compose-names project"');
 
   appendFileSync(env, "SECRET=own\n");
   chmodSync(env, 0o644);
@@ -269,6 +269,7 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
     true,
   ]);
   await outputOf(runInShell(dir, script, { ...env, REGISTER_URL_1: catalog }));
-  expect(rebuilt.read()).toEqual(lost.read());
+  // The script spells out what the lost fleet had by default.
+  expect(rebuilt.read()).toEqual({ ...lost.read(), compose_names: "project" });
   for (const cluster of ["iad", "fra", "global"]) expect(rebuilt.storeOf(cluster)).toEqual(lost.storeOf(cluster));
 });

@@ -48,7 +48,9 @@ test("a host gets its files, keeps its node, and its configuration is replaced u
   expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
   expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
   expect(readFileSync(config, "utf8")).not.toContain("127.0.0.4");
-  expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe('REGISTER_FLAGS="--docker --consul"\n');
+  expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe(
+    'REGISTER_FLAGS="--docker --consul --compose-names project"\n',
+  );
 });
 
 test("mistakes are named, and change nothing", async () => {

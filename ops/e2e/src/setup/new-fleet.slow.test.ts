@@ -156,3 +156,23 @@ test.each([
     expect(existsSync(join(dir, "store", layout === "shared" ? "by-cluster" : "v1"))).toBe(false);
   },
 );
+
+test("only a new fleet's registrars put the project into Compose names, unless their flags choose", async () => {
+  const flagsAfterJoining = async (own: string): Promise<string> => {
+    await outputOf(joinHost("--register", own));
+    return readFileSync(join(dir, "etc/iad.register.env"), "utf8");
+  };
+  await outputOf(init("--register", "--docker"));
+  expect((await add()).register).toBe("--docker --compose-names project");
+  expect(await flagsAfterJoining("--docker --internal")).toContain('"--docker --internal --compose-names project"');
+  expect(await flagsAfterJoining("--docker --compose-names=service")).not.toContain("project");
+
+  rmSync(fleet.dir, { recursive: true });
+  await leaveCheckpoint(url);
+  await outputOf(init("--register", "--docker"));
+  const { register, config } = await add();
+  expect([register, config.includes("--compose-names")]).toEqual(["--docker", false]);
+  expect(await outputOf(patina("fleet settings"))).toContain("--compose-names service");
+  await outputOf(patina("fleet init --compose-names project"));
+  expect((await add()).register).toBe("--docker --compose-names project");
+});

@@ -8,6 +8,8 @@ import { AppError } from "@patina/base";
 import { readJsonFile, writePublic } from "@patina/system";
 import { z } from "zod";
 
+export const composeNamesSchema = z.enum(["service", "project"]);
+
 const choicesSchema = z.object({
   /**
    * Absent if an earlier release created the fleet, or if it was rebuilt over the checkpoints of such a fleet. Until its
@@ -16,6 +18,8 @@ const choicesSchema = z.object({
   origin: z.enum(["presumed-new", "new"]).optional(),
   /** Set if each cluster gets its own store below `url`, with a generated key of this mode. */
   cluster_stores: z.object({ url: z.string().optional(), mode: z.enum(["signed", "encrypted"]) }).optional(),
+  /** Set if the operator has chosen how registrars name the apps of Docker Compose. */
+  compose_names: composeNamesSchema.optional(),
 });
 
 export type Choices = z.infer<typeof choicesSchema>;

@@ -73,6 +73,7 @@ export const planSchema = z.object({
 });
 
 export type ChosenPorts = z.infer<typeof chosenPorts>;
+export type ComposeNames = NonNullable<Choices["compose_names"]>;
 export type FleetHost = z.infer<typeof machine>;
 export type FleetPlan = z.infer<typeof planSchema> &
   Choices & {

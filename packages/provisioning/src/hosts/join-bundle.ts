@@ -21,6 +21,7 @@ import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.ts";
 import { MEMBER_DAYS } from "../tls/validity.ts";
 import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.ts";
 import { withoutChoices } from "./fleet-choices.ts";
+import { composeNamesComment, composeNamesOf, withComposeNames } from "./compose-names.ts";
 import type { FleetDir } from "./fleet-dir.ts";
 import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.ts";
 import { variablesSchema } from "./host-settings.ts";
@@ -62,7 +63,7 @@ export async function joinBundleFor(
   const { url, key: backupKeys, variables, formerKeyFiles } = fleet.storeOf(cluster);
   // A host, and through a signer every host that enrols, learns only of its own cluster's store.
   const plan = {
-    ...withoutChoices(fleetPlan),
+    ...planForHosts(fleetPlan),
     checkpoints: url,
     sealed_store: backupKeys && url,
     own_stores: undefined,
@@ -101,13 +102,22 @@ export async function joinBundleFor(
     patina: "machine 1",
     cluster,
     name,
-    config: stringify(agentConfig(plan, host, backupKeyFile?.name)),
+    config:
+      stringify(agentConfig(plan, host, backupKeyFile?.name)) +
+      (isRouter ? "" : composeNamesComment(plan.compose_names)),
     files,
     removed,
     shares_host: host.shares_host,
     register: isRouter ? undefined : plan.register,
     variables,
   };
+}
+
+/** Replaces the fleet's choices with their effects. The registrar's flags carry theirs to hosts of any release. */
+function planForHosts(plan: FleetPlan): FleetPlan {
+  const names = composeNamesOf(plan);
+  const register = plan.register && withComposeNames(plan.register, names);
+  return { ...withoutChoices(plan), register, compose_names: names === "project" ? names : undefined };
 }
 
 /** Issues the host's certificate in the fleet directory, unless the existing certificate can stay. */
@@ -159,7 +169,14 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, backupKeyNam
   const config = stringify(
     agentConfig({ ...plan, machines }, host, backupKeyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`),
   );
-  return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
+  return {
+    patina: "machine 1",
+    cluster,
+    name,
+    config: config + composeNamesComment(plan.compose_names),
+    files: [],
+    removed: [],
+  };
 }
 
 /**

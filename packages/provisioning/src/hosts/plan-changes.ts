@@ -8,7 +8,7 @@ import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.ts
 import type { FleetPlan, FleetHost } from "./fleet-plan.ts";
 
 /** Settings that are left out stay as they are. `false` removes one. */
-export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
+export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone" | "compose_names"> &
   Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
 
 /** The choices with which `patina fleet init` begins a fleet. */
@@ -22,7 +22,7 @@ export function emptyPlan(): FleetPlan {
 export function withRegionsAndSettings(
   before: FleetPlan,
   regions: readonly string[],
-  { checkpoints, retention, locations, standalone, dns, register }: PlanSettings,
+  { checkpoints, retention, locations, standalone, dns, register, compose_names: composeNames }: PlanSettings,
 ): FleetPlan {
   const allRegions = [...new Set([...before.regions, ...regions])];
   const { retired_machines: retiredHosts = [], ...otherFields } = before;
@@ -40,6 +40,7 @@ export function withRegionsAndSettings(
     checkpoints: checkpoints ?? before.checkpoints,
     retention: retention ?? before.retention,
     standalone: standalone ?? before.standalone,
+    compose_names: composeNames ?? before.compose_names,
     dns: dns === false ? undefined : (dns ?? before.dns),
     register: register === false ? undefined : (register ?? before.register),
   };

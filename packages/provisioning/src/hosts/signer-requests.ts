@@ -12,6 +12,7 @@ import { callSigner } from "@patina/daemon";
 import { canonicalHost, signEnrolmentRequest } from "@patina/security";
 import { z } from "zod";
 import type { Applicant } from "./applicant.ts";
+import { composeNamesSchema } from "./fleet-choices.ts";
 import { planSchema } from "./fleet-plan.ts";
 
 /** Errors that may go away after a while. */
@@ -26,7 +27,9 @@ export const SIGNER_SPECIFIC_CODES: ReadonlySet<ErrorCode> = new Set([
 
 /** The schema of a signer's response: the same certificate and keys as in a renewal, and the fleet's settings. */
 const enrolledDocument = () =>
-  API.renew.answer().extend({ fleet: planSchema.extend({ checkpoint_key: z.string().optional() }) });
+  API.renew.answer().extend({
+    fleet: planSchema.extend({ checkpoint_key: z.string().optional(), compose_names: composeNamesSchema.optional() }),
+  });
 
 export type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 

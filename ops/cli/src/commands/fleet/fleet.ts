@@ -55,7 +55,18 @@ function defineInit(fleet: Command): void {
   const command = withRegions(
     withKeyOptions(subcommand(fleet, "init", "create a fleet, or change its settings")),
     "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
-    ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
+    [
+      "checkpoints",
+      "retention",
+      "standalone",
+      "dns",
+      "register",
+      "composeNames",
+      "env",
+      "encrypt",
+      "sign",
+      "checkpointKey",
+    ],
   );
   withLocations(command)
     .addOption(
@@ -79,6 +90,12 @@ function defineInit(fleet: Command): void {
     .option("--no-dns", "remove the --dns setting")
     .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
     .option("--no-register", "remove the --register setting; registrars that are already running keep their flags")
+    .addOption(
+      new Option(
+        "--compose-names <form>",
+        "how registrars name Compose apps: SERVICE or PROJECT-SERVICE (default: project in a new fleet, and otherwise service)",
+      ).choices(["service", "project"]),
+    )
     .option("--env <name...>", "copy these environment variables, such as S3 credentials, into every join bundle")
     .option("--no-env", "remove all variables that were added with --env")
     .action(init);

@@ -43,6 +43,7 @@ export interface InitFlags extends KeyFlags {
   readonly dns?: string | false;
   /** False for `--no-register`, which removes the setting. */
   readonly register?: string | false;
+  readonly composeNames?: FleetPlan["compose_names"];
   /** False for `--no-env`, which removes the saved variables. */
   readonly env?: readonly string[] | false;
 }
@@ -68,7 +69,7 @@ export async function init(flags: InitFlags): Promise<void> {
   if (fleet.isNew && regions.length === 0) throw missingRegionError(false);
   const locations = Object.fromEntries(location.map((text) => parseLocationFlag(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
-  const settings = { retention, locations, standalone, dns, register };
+  const settings = { retention, locations, standalone, dns, register, compose_names: flags.composeNames };
   const planned = { ...fleet.planWith(regions, settings), ...(fleet.isNew && NEW_FLEET) };
   if (before !== undefined) checkSecondRegion(before, regions);
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);

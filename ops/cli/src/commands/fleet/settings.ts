@@ -4,7 +4,14 @@
  * every host. The commands name each secret by a variable or a file, so they can be kept in version control.
  */
 import { clusterFlag, shellWord } from "@patina/health";
-import { checkpointsUrlOf, FleetDir, type FleetPlan, hasS3Identity, isClusterStore } from "@patina/provisioning";
+import {
+  checkpointsUrlOf,
+  composeNamesOf,
+  FleetDir,
+  type FleetPlan,
+  hasS3Identity,
+  isClusterStore,
+} from "@patina/provisioning";
 import { note, type OutputFormat, print } from "../../output.ts";
 
 /** A command or some of its flags, with the secrets that the operator has to supply for it. */
@@ -44,6 +51,7 @@ function initCommand(fleet: FleetDir, plan: FleetPlan): Part {
     layoutFlag(fleet, plan),
     flag("--retention", retention),
     ...variablesInUse(fleet, plan).map((name) => ({ text: `--env ${name}`, needs: [`the variable ${name}`] })),
+    flag("--compose-names", composeNamesOf(plan)),
     flag("--dns", dns),
     register === undefined ? undefined : registerFlag(register),
   ]);

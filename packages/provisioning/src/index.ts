@@ -41,6 +41,7 @@ export {
 export { NEW_FLEET, withNeighboursMarked } from "./hosts/plan-changes.ts";
 export { groupIdOf } from "./hosts/agent-user.ts";
 export { composeNamesIn, composeNamesOf, withComposeNames } from "./hosts/compose-names.ts";
+export { dnsAllowText, parseDnsAllow } from "./hosts/dns-callers.ts";
 export { enrol } from "./hosts/enrol.ts";
 export { checkShellOnlyVariables, readEnvironmentFile } from "./hosts/environment-file.ts";
 export { withHost } from "./hosts/fleet-growth.ts";

@@ -182,6 +182,7 @@ test("bad settings create no fleet", async () => {
   await expectRefused("fleet init --region iad fra --standalone", "exactly one region");
   await expectRefused("fleet init --region iad --dns 70000", "must be a port");
   await expectRefused("fleet init --region iad --dns 8081", "need that port");
+  await expectRefused("fleet init --region iad --dns-allow 10.0.0.0/8,any", "neither a network nor an address");
   await expectRefused("fleet init --region iad --env NOT_SET_ANYWHERE", "unset or empty");
   await expectRefused("fleet init --region iad --env SECRET=value", "names of variables");
   await expectRefused("fleet init --region iad --register --services=services", "absolute path");
@@ -270,6 +271,6 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
   ]);
   await outputOf(runInShell(dir, script, { ...env, REGISTER_URL_1: catalog }));
   // The script spells out what the lost fleet had by default.
-  expect(rebuilt.read()).toEqual({ ...lost.read(), compose_names: "project" });
+  expect(rebuilt.read()).toEqual({ ...lost.read(), compose_names: "project", dns_allow: [] });
   for (const cluster of ["iad", "fra", "global"]) expect(rebuilt.storeOf(cluster)).toEqual(lost.storeOf(cluster));
 });

@@ -176,3 +176,18 @@ test("only a new fleet's registrars put the project into Compose names, unless t
   await outputOf(patina("fleet init --compose-names project"));
   expect((await add()).register).toBe("--docker --compose-names project");
 });
+
+test("only a new fleet restricts its DNS, and always admits its own hosts", async () => {
+  const callersIn = ({ files }: JoinBundle): string[] | undefined =>
+    files.find(({ path }) => path.endsWith("/dns-callers.txt"))?.text.match(/^[^#\n]+/gm) ?? undefined;
+  await outputOf(init());
+  expect(callersIn(await add())).toEqual(["127.0.0.1"]);
+  await outputOf(patina("fleet init --dns-allow 127.1.0.0/16,::1"));
+  expect(callersIn(await add("global", "127.0.0.2"))).toEqual(["127.1.0.0/16", "::1", "127.0.0.1", "127.0.0.2"]);
+
+  rmSync(fleet.dir, { recursive: true });
+  await leaveCheckpoint(url);
+  await outputOf(init());
+  expect(callersIn(await add())).toBeUndefined();
+  expect(await outputOf(patina("fleet settings"))).toContain("--dns-allow any");
+});

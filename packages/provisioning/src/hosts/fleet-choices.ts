@@ -20,6 +20,8 @@ const choicesSchema = z.object({
   cluster_stores: z.object({ url: z.string().optional(), mode: z.enum(["signed", "encrypted"]) }).optional(),
   /** Set if the operator has chosen how registrars name the apps of Docker Compose. */
   compose_names: composeNamesSchema.optional(),
+  /** Set if the operator has chosen who may query the DNS, besides private addresses and the fleet's hosts. */
+  dns_allow: z.array(z.string()).optional(),
 });
 
 export type Choices = z.infer<typeof choicesSchema>;

@@ -22,6 +22,7 @@ import { MEMBER_DAYS } from "../tls/validity.ts";
 import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.ts";
 import { withoutChoices } from "./fleet-choices.ts";
 import { composeNamesComment, composeNamesOf, withComposeNames } from "./compose-names.ts";
+import { DNS_CALLERS_FILE, dnsCallersText } from "./dns-callers.ts";
 import type { FleetDir } from "./fleet-dir.ts";
 import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.ts";
 import { variablesSchema } from "./host-settings.ts";
@@ -87,6 +88,10 @@ export async function joinBundleFor(
   ];
   if (backupKeyFile !== undefined)
     files.push({ path: `tls/${cluster}/${backupKeyFile.name}`, text: backupKeyFile.text, secret: true });
+  // A host without `--dns` gets the file too, because its local settings can turn the DNS on.
+  const dnsCallers = dnsCallersText(fleetPlan);
+  if (dnsCallers !== undefined)
+    files.push({ path: `tls/${cluster}/${DNS_CALLERS_FILE}`, text: dnsCallers, secret: false });
   // Install the gossip keyring after the signer's files. Otherwise, a signer could hand out the new keyring with old
   // files, and `patina fleet rotate` would take that keyring as proof that the receiving host is up to date.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));

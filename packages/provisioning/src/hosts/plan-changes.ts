@@ -8,7 +8,10 @@ import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.ts
 import type { FleetPlan, FleetHost } from "./fleet-plan.ts";
 
 /** Settings that are left out stay as they are. `false` removes one. */
-export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone" | "compose_names"> &
+export type PlanSettings = Pick<
+  FleetPlan,
+  "checkpoints" | "retention" | "locations" | "standalone" | "compose_names" | "dns_allow"
+> &
   Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
 
 /** The choices with which `patina fleet init` begins a fleet. */
@@ -22,7 +25,16 @@ export function emptyPlan(): FleetPlan {
 export function withRegionsAndSettings(
   before: FleetPlan,
   regions: readonly string[],
-  { checkpoints, retention, locations, standalone, dns, register, compose_names: composeNames }: PlanSettings,
+  {
+    checkpoints,
+    retention,
+    locations,
+    standalone,
+    dns,
+    register,
+    compose_names: composeNames,
+    dns_allow: dnsAllow,
+  }: PlanSettings,
 ): FleetPlan {
   const allRegions = [...new Set([...before.regions, ...regions])];
   const { retired_machines: retiredHosts = [], ...otherFields } = before;
@@ -41,6 +53,7 @@ export function withRegionsAndSettings(
     retention: retention ?? before.retention,
     standalone: standalone ?? before.standalone,
     compose_names: composeNames ?? before.compose_names,
+    dns_allow: dnsAllow ?? before.dns_allow,
     dns: dns === false ? undefined : (dns ?? before.dns),
     register: register === false ? undefined : (register ?? before.register),
   };

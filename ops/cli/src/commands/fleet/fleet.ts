@@ -60,6 +60,7 @@ function defineInit(fleet: Command): void {
       "retention",
       "standalone",
       "dns",
+      "dnsAllow",
       "register",
       "composeNames",
       "env",
@@ -88,6 +89,10 @@ function defineInit(fleet: Command): void {
     .option("--standalone", "run the fleet as a single region without routers")
     .option("--dns <[host:]port>", "serve DNS for patina.internal at this address on every worker")
     .option("--no-dns", "remove the --dns setting")
+    .option(
+      "--dns-allow <callers>",
+      "who may query the DNS besides private addresses and the fleet's hosts: networks or addresses separated by commas, `any`, or `private` for nobody else (default: private in a new fleet, and otherwise any)",
+    )
     .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
     .option("--no-register", "remove the --register setting; registrars that are already running keep their flags")
     .addOption(

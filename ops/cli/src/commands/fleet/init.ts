@@ -21,6 +21,7 @@ import {
   isPresumedNew,
   type KeyChoice,
   NEW_FLEET,
+  parseDnsAllow,
   variablesSchema,
   withLayout,
 } from "@patina/provisioning";
@@ -41,6 +42,7 @@ export interface InitFlags extends KeyFlags {
   readonly standalone?: boolean;
   /** False for `--no-dns`, which removes the setting. */
   readonly dns?: string | false;
+  readonly dnsAllow?: string;
   /** False for `--no-register`, which removes the setting. */
   readonly register?: string | false;
   readonly composeNames?: FleetPlan["compose_names"];
@@ -64,12 +66,21 @@ export async function init(flags: InitFlags): Promise<void> {
   if (typeof register === "string") await checkRegister(register);
   if (checkpoints !== undefined) openObjectStore(checkpoints); // This only validates the URL.
   checkRegionNames(regions);
+  const dnsAllow = flags.dnsAllow === undefined ? undefined : parseDnsAllow(flags.dnsAllow);
 
   const fleet = new FleetDir(dir);
   if (fleet.isNew && regions.length === 0) throw missingRegionError(false);
   const locations = Object.fromEntries(location.map((text) => parseLocationFlag(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
-  const settings = { retention, locations, standalone, dns, register, compose_names: flags.composeNames };
+  const settings = {
+    retention,
+    locations,
+    standalone,
+    dns,
+    register,
+    compose_names: flags.composeNames,
+    dns_allow: dnsAllow,
+  };
   const planned = { ...fleet.planWith(regions, settings), ...(fleet.isNew && NEW_FLEET) };
   if (before !== undefined) checkSecondRegion(before, regions);
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);

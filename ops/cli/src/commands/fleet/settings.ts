@@ -7,6 +7,7 @@ import { clusterFlag, shellWord } from "@patina/health";
 import {
   checkpointsUrlOf,
   composeNamesOf,
+  dnsAllowText,
   FleetDir,
   type FleetPlan,
   hasS3Identity,
@@ -53,6 +54,7 @@ function initCommand(fleet: FleetDir, plan: FleetPlan): Part {
     ...variablesInUse(fleet, plan).map((name) => ({ text: `--env ${name}`, needs: [`the variable ${name}`] })),
     flag("--compose-names", composeNamesOf(plan)),
     flag("--dns", dns),
+    flag("--dns-allow", dnsAllowText(plan)),
     register === undefined ? undefined : registerFlag(register),
   ]);
 }

@@ -22,7 +22,13 @@ export { isSharedWithGroup } from "./file/access.ts";
 export { FileObjectStore } from "./file/file-object-store.ts";
 export { shareDirectory, type ShareReport } from "./file/share-directory.ts";
 export { clusterStoreUrl, enclosingUrl, splitStorePath } from "./layout/by-cluster.ts";
-export { assertNoBackupBeside, findLayout, type Layout, outOfReachError } from "./layout/find-layout.ts";
+export {
+  assertNoBackupBeside,
+  findClusterStores,
+  findLayout,
+  type Layout,
+  outOfReachError,
+} from "./layout/find-layout.ts";
 export { markDamaged } from "./gc/damage-marks.ts";
 export { prune, type PruneReport } from "./gc/prune.ts";
 export { isFutureDated, newestUnlessFutureDated } from "./manifest/future-dated.ts";

@@ -2,8 +2,8 @@
  * Resolves a store's URL from the command line. Operators know the URL that they gave to `patina fleet init`, but the
  * checkpoints may be in a store for each cluster below it.
  */
-import { S3_LIMITS, type StoreLocation } from "@patina/backup";
-import { clusterStoreUrl, enclosingUrl, findLayout, openObjectStore } from "@patina/checkpoint";
+import type { StoreLocation } from "@patina/backup";
+import { clusterStoreUrl, enclosingUrl, findClusterStores, openObjectStore } from "@patina/checkpoint";
 import { withSavedSecrets } from "./directory-store.ts";
 
 type SecretFlags = Parameters<typeof withSavedSecrets>[1];
@@ -12,8 +12,8 @@ type SecretFlags = Parameters<typeof withSavedSecrets>[1];
 export async function clustersStoredBelow(url: string, flags: SecretFlags): Promise<readonly string[]> {
   if (enclosingUrl(url) !== undefined) return [];
   const { credentials } = await withSavedSecrets(url, flags);
-  const layout = await findLayout(url, (at) => openObjectStore(at, { credentials, s3Limits: S3_LIMITS.long }));
-  return layout.kind === "by-cluster" ? layout.clusters : [];
+  const modes = await findClusterStores(url, (at) => openObjectStore(at, { credentials }));
+  return [...(modes?.keys() ?? [])];
 }
 
 /** Returns the cluster's store at or below `url`, with the secrets that the fleet directory has for it. */

@@ -55,7 +55,7 @@ export class Provisioning {
       return;
     }
     // Once the store is shared, these flags generate one key for all clusters.
-    const keyFlags = flags.filter((flag) => flag === "--encrypt" || flag === "--sign");
+    const keyFlags: string[] = flags.filter((flag) => flag === "--encrypt" || flag === "--sign");
     await this.#fleet("init", ...required, "--no-encrypt", ...flags.filter((flag) => !keyFlags.includes(flag)));
     if (keyFlags.length > 0) await this.#fleet("init", ...keyFlags);
   }

@@ -28,18 +28,25 @@ const RECORDS_READ_MAX = 4;
 export async function findLayout(url: string, open: Open): Promise<Layout> {
   const objects = open(url);
   const isShared = await isSharedStore(objects);
-  const folders = await unlessDenied(foldersIn(objects, `${BY_CLUSTER}/`));
-  const modes = new Map<string, KeyRing["mode"]>();
-  for (const cluster of folders ?? []) {
-    const mode = await modeOf(open(clusterStoreUrl(url, cluster)));
-    if (mode !== undefined) modes.set(cluster, mode);
-  }
-  if (modes.size > 0) {
+  const modes = await findClusterStores(url, open);
+  if (modes !== undefined && modes.size > 0) {
     const mode = [...modes.values()].includes("encrypted") ? "encrypted" : "signed";
     return { kind: "by-cluster", mode, clusters: [...modes.keys()] };
   }
   if (isShared) return { kind: "shared", mode: await modeOf(objects) };
-  return { kind: folders === undefined ? "out-of-reach" : "empty" };
+  return { kind: modes === undefined ? "out-of-reach" : "empty" };
+}
+
+/** Returns the mode of each cluster's store below `url`, or undefined if the credentials may not look there. */
+export async function findClusterStores(url: string, open: Open): Promise<Map<string, KeyRing["mode"]> | undefined> {
+  const folders = await unlessDenied(foldersIn(open(url), `${BY_CLUSTER}/`));
+  if (folders === undefined) return undefined;
+  const modes = new Map<string, KeyRing["mode"]>();
+  for (const cluster of folders) {
+    const mode = await modeOf(open(clusterStoreUrl(url, cluster)));
+    if (mode !== undefined) modes.set(cluster, mode);
+  }
+  return modes;
 }
 
 /**

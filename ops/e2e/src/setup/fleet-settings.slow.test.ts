@@ -2,7 +2,6 @@
 import {
   appendFileSync,
   chmodSync,
-  copyFileSync,
   existsSync,
   mkdtempSync,
   readFileSync,
@@ -24,6 +23,7 @@ import {
   runPatina,
 } from "@patina/testkit";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { copyNeededKeys } from "../testing/lost-everything.ts";
 import { runInShell } from "../testing/workstation.ts";
 
 const SECRET = 'a$b"c\\d #e';
@@ -165,7 +165,7 @@ test("a host gets the fleet's settings, and keeps its own", async () => {
   await outputOf(joinHost());
   expect(variables()).toEqual({ SECRET });
   expect(read("etc/iad.toml")).toContain('[dns]\naddress = "127.0.0.1:8600"');
-  expect(read("etc/iad.register.env")).toContain('\nREGISTER_FLAGS="--docker"');
+  expect(read("etc/iad.register.env")).toContain('\nREGISTER_FLAGS="--docker --compose-names project"');
 
   appendFileSync(env, "SECRET=own\n");
   chmodSync(env, 0o644);
@@ -182,6 +182,7 @@ test("bad settings create no fleet", async () => {
   await expectRefused("fleet init --region iad fra --standalone", "exactly one region");
   await expectRefused("fleet init --region iad --dns 70000", "must be a port");
   await expectRefused("fleet init --region iad --dns 8081", "need that port");
+  await expectRefused("fleet init --region iad --dns-allow 10.0.0.0/8,any", "neither a network nor an address");
   await expectRefused("fleet init --region iad --env NOT_SET_ANYWHERE", "unset or empty");
   await expectRefused("fleet init --region iad --env SECRET=value", "names of variables");
   await expectRefused("fleet init --region iad --register --services=services", "absolute path");
@@ -194,7 +195,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", asyn
   await expectRefused("fleet init --encrypt", "the region is missing");
   await outputOf(patina("fleet init --region iad"));
   await expectRefused("fleet init --encrypt", "a key needs a store");
-  await outputOf(patina(`fleet init --checkpoints file://${dir}/store`));
+  await outputOf(patina(`fleet init --checkpoints file://${dir}/store --no-encrypt`));
   await outputOf(patina("fleet init --sign"));
   expect(keys.readCurrent()?.mode).toBe("signed");
   await outputOf(patina("fleet init --encrypt"));
@@ -205,6 +206,7 @@ test("a key flag alone updates an existing fleet, or says why it does not", asyn
   expect((await patina("fleet init --encrypt")).stderr).toContain("no new key was generated");
   expect((await patina("fleet init --sign")).stderr).toContain("with another key");
   await expectRefused("fleet init --encrypt --sign", "cannot be used with");
+  expect((await patina("fleet init --no-encrypt")).stderr).toContain("cannot give up its key");
   await outputOf(patina("fleet init --checkpoint-key", keys.path));
   expect(keys.readCurrent()).toEqual(key);
 });
@@ -246,6 +248,7 @@ test.each([
 test("the printed settings rebuild a fleet directory, and contain no secret", async () => {
   const store = (prefix: string): string => `s3://backups/${prefix}?endpoint=http://127.0.0.1:1&region=a`;
   const catalog = "http://user:hidden@127.0.0.1:1";
+  await outputOf(patina("fleet init --region iad --no-encrypt"));
   const flags = "--encrypt --retention short --dns [::1]:53 --env SECRET --location fra=50,-8.6 --register";
   await outputOf(
     patina(
@@ -259,8 +262,7 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
   const script = await outputOf(patina("fleet settings"));
   expect(script).not.toMatch(/hidden|a\$b/);
 
-  for (const [, copy = "", original = ""] of script.matchAll(/Needs (\S+), a copy of .* (\S+)\.$/gm))
-    copyFileSync(join(dir, "fleet", original), join(dir, copy));
+  copyNeededKeys(script, join(dir, "fleet"), dir);
   const [lost, rebuilt] = [new FleetDir(join(dir, "fleet")), new FleetDir(join(dir, "rebuilt"))];
   const env = { PATINA_FLEET_DIR: rebuilt.dir, SECRET };
   expect([(await runInShell(dir, script, env)).stderr, rebuilt.isNew]).toEqual([
@@ -268,6 +270,7 @@ test("the printed settings rebuild a fleet directory, and contain no secret", as
     true,
   ]);
   await outputOf(runInShell(dir, script, { ...env, REGISTER_URL_1: catalog }));
-  expect(rebuilt.read()).toEqual(lost.read());
+  // The script spells out what the lost fleet had by default.
+  expect(rebuilt.read()).toEqual({ ...lost.read(), compose_names: "project", dns_allow: [] });
   for (const cluster of ["iad", "fra", "global"]) expect(rebuilt.storeOf(cluster)).toEqual(lost.storeOf(cluster));
 });

@@ -20,6 +20,9 @@ import { type AuthorityDir, signersAuthorityIn } from "../tls/authority-dir.ts";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.ts";
 import { MEMBER_DAYS } from "../tls/validity.ts";
 import { agentConfig, DIR_PLACEHOLDERS } from "./agent-config.ts";
+import { withoutChoices } from "./fleet-choices.ts";
+import { composeNamesComment, composeNamesOf, withComposeNames } from "./compose-names.ts";
+import { DNS_CALLERS_FILE, dnsCallersText } from "./dns-callers.ts";
 import type { FleetDir } from "./fleet-dir.ts";
 import { CLUSTER_NAME, type FleetPlan, type FleetHost, apiOf } from "./fleet-plan.ts";
 import { variablesSchema } from "./host-settings.ts";
@@ -60,7 +63,12 @@ export async function joinBundleFor(
   const { cluster, name } = host;
   const { url, key: backupKeys, variables, formerKeyFiles } = fleet.storeOf(cluster);
   // A host, and through a signer every host that enrols, learns only of its own cluster's store.
-  const plan = { ...fleetPlan, checkpoints: url, sealed_store: backupKeys && url, own_stores: undefined };
+  const plan = {
+    ...planForHosts(fleetPlan),
+    checkpoints: url,
+    sealed_store: backupKeys && url,
+    own_stores: undefined,
+  };
   const isRouter = cluster === GLOBAL_CLUSTER;
   const { cert, key } = memberPathsIn(fleet.memberDir(host));
   const authority = await fleet.openCa(cluster);
@@ -80,6 +88,10 @@ export async function joinBundleFor(
   ];
   if (backupKeyFile !== undefined)
     files.push({ path: `tls/${cluster}/${backupKeyFile.name}`, text: backupKeyFile.text, secret: true });
+  // A host without `--dns` gets the file too, because its local settings can turn the DNS on.
+  const dnsCallers = dnsCallersText(fleetPlan);
+  if (dnsCallers !== undefined)
+    files.push({ path: `tls/${cluster}/${DNS_CALLERS_FILE}`, text: dnsCallers, secret: false });
   // Install the gossip keyring after the signer's files. Otherwise, a signer could hand out the new keyring with old
   // files, and `patina fleet rotate` would take that keyring as proof that the receiving host is up to date.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));
@@ -95,13 +107,22 @@ export async function joinBundleFor(
     patina: "machine 1",
     cluster,
     name,
-    config: stringify(agentConfig(plan, host, backupKeyFile?.name)),
+    config:
+      stringify(agentConfig(plan, host, backupKeyFile?.name)) +
+      (isRouter ? "" : composeNamesComment(plan.compose_names)),
     files,
     removed,
     shares_host: host.shares_host,
     register: isRouter ? undefined : plan.register,
     variables,
   };
+}
+
+/** Replaces the fleet's choices with their effects. The registrar's flags carry theirs to hosts of any release. */
+function planForHosts(plan: FleetPlan): FleetPlan {
+  const names = composeNamesOf(plan);
+  const register = plan.register && withComposeNames(plan.register, names);
+  return { ...withoutChoices(plan), register, compose_names: names === "project" ? names : undefined };
 }
 
 /** Issues the host's certificate in the fleet directory, unless the existing certificate can stay. */
@@ -153,7 +174,14 @@ export function enrolledBundleFor(plan: FleetPlan, host: FleetHost, backupKeyNam
   const config = stringify(
     agentConfig({ ...plan, machines }, host, backupKeyName, `${DIR_PLACEHOLDERS.data}/${cluster}/tls`),
   );
-  return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
+  return {
+    patina: "machine 1",
+    cluster,
+    name,
+    config: config + composeNamesComment(plan.compose_names),
+    files: [],
+    removed: [],
+  };
 }
 
 /**

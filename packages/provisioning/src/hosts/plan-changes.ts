@@ -3,12 +3,19 @@
  * the result. Retiring a region moves its hosts from `machines` to `retired_machines`, and adding it again moves them
  * back. A host is forgotten instead if another agent has taken its ports meanwhile.
  */
+import type { Choices } from "./fleet-choices.ts";
 import { checkPorts, checkStandalone, havePortConflict } from "./fleet-growth.ts";
 import type { FleetPlan, FleetHost } from "./fleet-plan.ts";
 
 /** Settings that are left out stay as they are. `false` removes one. */
-export type PlanSettings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
+export type PlanSettings = Pick<
+  FleetPlan,
+  "checkpoints" | "retention" | "locations" | "standalone" | "compose_names" | "dns_allow"
+> &
   Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
+
+/** The choices with which `patina fleet init` begins a fleet. */
+export const NEW_FLEET = { origin: "presumed-new", cluster_stores: { mode: "encrypted" } } as const satisfies Choices;
 
 export function emptyPlan(): FleetPlan {
   return { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] };
@@ -18,7 +25,16 @@ export function emptyPlan(): FleetPlan {
 export function withRegionsAndSettings(
   before: FleetPlan,
   regions: readonly string[],
-  { checkpoints, retention, locations, standalone, dns, register }: PlanSettings,
+  {
+    checkpoints,
+    retention,
+    locations,
+    standalone,
+    dns,
+    register,
+    compose_names: composeNames,
+    dns_allow: dnsAllow,
+  }: PlanSettings,
 ): FleetPlan {
   const allRegions = [...new Set([...before.regions, ...regions])];
   const { retired_machines: retiredHosts = [], ...otherFields } = before;
@@ -36,6 +52,8 @@ export function withRegionsAndSettings(
     checkpoints: checkpoints ?? before.checkpoints,
     retention: retention ?? before.retention,
     standalone: standalone ?? before.standalone,
+    compose_names: composeNames ?? before.compose_names,
+    dns_allow: dnsAllow ?? before.dns_allow,
     dns: dns === false ? undefined : (dns ?? before.dns),
     register: register === false ? undefined : (register ?? before.register),
   };

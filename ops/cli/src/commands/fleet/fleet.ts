@@ -55,12 +55,30 @@ function defineInit(fleet: Command): void {
   const command = withRegions(
     withKeyOptions(subcommand(fleet, "init", "create a fleet, or change its settings")),
     "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
-    ["checkpoints", "retention", "standalone", "dns", "register", "env", "encrypt", "sign", "checkpointKey"],
+    [
+      "checkpoints",
+      "retention",
+      "standalone",
+      "dns",
+      "dnsAllow",
+      "register",
+      "composeNames",
+      "env",
+      "encrypt",
+      "sign",
+      "checkpointKey",
+    ],
   );
   withLocations(command)
+    .addOption(
+      new Option("--no-encrypt", "keep all clusters' checkpoints in one store, without a key").conflicts([
+        "sign",
+        "checkpointKey",
+      ]),
+    )
     .option(
       "--checkpoints <url>",
-      "the checkpoint store of all clusters without their own: s3://bucket/prefix?region=…, or a file:///directory that all hosts share",
+      "where the clusters keep their checkpoints: s3://bucket/prefix?region=…, or a file:///directory that all hosts share; in a new fleet, each cluster gets its own prefix there, and its own key for encryption",
     )
     .addOption(
       new Option(
@@ -71,8 +89,18 @@ function defineInit(fleet: Command): void {
     .option("--standalone", "run the fleet as a single region without routers")
     .option("--dns <[host:]port>", "serve DNS for patina.internal at this address on every worker")
     .option("--no-dns", "remove the --dns setting")
+    .option(
+      "--dns-allow <callers>",
+      "who may query the DNS besides private addresses and the fleet's hosts: networks or addresses separated by commas, `any`, or `private` for nobody else (default: private in a new fleet, and otherwise any)",
+    )
     .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
     .option("--no-register", "remove the --register setting; registrars that are already running keep their flags")
+    .addOption(
+      new Option(
+        "--compose-names <form>",
+        "how registrars name Compose apps: SERVICE or PROJECT-SERVICE (default: project in a new fleet, and otherwise service)",
+      ).choices(["service", "project"]),
+    )
     .option("--env <name...>", "copy these environment variables, such as S3 credentials, into every join bundle")
     .option("--no-env", "remove all variables that were added with --env")
     .action(init);

@@ -1,5 +1,5 @@
 /** Planted bugs that make answers wait for other work, or reuse an answer that has changed. */
-const SYNCS = "ops/e2e/src/region/slow-disk.slow.test.ts";
+const SYNCS = "ops/e2e/src/region/slow-disk.proof.test.ts";
 
 export const PLANTED_BUSY = [
   {

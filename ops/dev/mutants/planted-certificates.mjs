@@ -53,6 +53,6 @@ export const PLANTED_CERTIFICATES = [
     file: "ops/cli/src/commands/fleet/delivery.ts",
     from: "if (!admitToDelivery(machine)) continue;",
     to: "admitToDelivery(machine);",
-    test: "ops/e2e/src/setup/fleet-settings.slow.test.ts",
+    test: "ops/e2e/src/setup/fleet-settings.proof.test.ts",
   },
 ];

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { programFor } from "../program.ts";
 
 /** The test that runs each destructive command on a fleet. */
-const TABLE = new URL("../../../e2e/src/commands/destructive.slow.test.ts", import.meta.url);
+const TABLE = new URL("../../../e2e/src/commands/destructive.proof.test.ts", import.meta.url);
 /** These need hosts with SSH and systemd, so a proof runs them instead: `setup/fleet-upgrade.proof.test.ts`. */
 const IN_PROOFS = ["fleet upgrade"];
 

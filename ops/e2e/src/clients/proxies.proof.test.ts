@@ -124,10 +124,7 @@ func main() {
     index = meta.LastIndex
   }
 }`;
-const withGo =
-  (process.env["PATINA_PROOF"] ?? process.env["CI"]) === undefined
-    ? skipBecause("downloads Go modules, so it needs PATINA_PROOF=1")
-    : skipBecause(succeeds("go version") ? undefined : "not installed: go");
+const withGo = skipBecause(succeeds("go version") ? undefined : "not installed: go");
 
 test("the official Go client follows it", { ...withGo, timeout: 600_000 }, async () => {
   const dir = join(fleet.dir, "go");

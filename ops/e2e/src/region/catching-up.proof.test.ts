@@ -35,7 +35,7 @@ function interfacesOf(host: Host): Record<string, () => Promise<string>> {
 }
 
 test.each([0, 1])("with %i routers", async (global) => {
-  const fleet = await startQuietFleet({ global, iad: 2 }, global === 0 ? { initFlags: ["--standalone"] } : {});
+  const fleet = await startQuietFleet({ global, iad: 2 }, {}, global === 0 ? { initFlags: ["--standalone"] } : {});
   onTestFinished(async () => fleet.stop());
   const [writer, restarted] = [fleet.host("iad-1"), fleet.host("iad-2")];
   await deploy(writer, OLD);

@@ -11,7 +11,7 @@ export const DNS_CALLERS_FILE = "dns-callers.txt";
 
 const EVERYBODY = ["0.0.0.0/0", "::/0"];
 const HEADER =
-  "# Written by `patina join`. To allow more callers, use `patina fleet init --dns-allow`, or set dns.allow.";
+  "# Written by `patina join`. To allow more callers, use `patina fleet init --dns-allow LIST`, or set dns.allow.";
 const caller = z.union([z.cidrv4(), z.cidrv6(), z.ipv4(), z.ipv6()]);
 
 /** Parses the value of `--dns-allow`. Throws `bad-request`. */

@@ -39,7 +39,10 @@ let command: string[];
 let ip: string;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 1, iad: 1 }, (host) => ({ "consul.anonymous": "read", ...withXds(host) }));
+  fleet = await startQuietFleet({ global: 1, iad: 1, fra: 0 }, (host) => ({
+    "consul.anonymous": "read",
+    ...withXds(host),
+  }));
   ({ ip } = fleet.host("iad-1"));
   command = ["register", "--agent", `unix:${fleet.host("iad-1").socket}`, "--state", fleet.dir];
   await fleet.client("iad-1").transact(["INSERT INTO machines (id, app, worker) VALUES ('by-hand', 'mine', 'iad-1')"]);

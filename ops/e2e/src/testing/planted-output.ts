@@ -54,7 +54,7 @@ export async function explanationAt({ client }: Host, app: string): Promise<stri
 export async function expectHiddenAt(host: Host, token: string, planted: Planted): Promise<void> {
   const { app, secret } = planted;
   const api = withoutTls(host.api);
-  const read = async (url: string): Promise<string> => readAbout(app, url, { authorization: `Bearer ${token}` });
+  const read = async (url: string): Promise<string> => readFrom(url, { authorization: `Bearer ${token}` });
   const placement = `${api}/v1/apps/${app}/placement?everywhere=true`;
   await expect.poll(async () => read(placement), { ...SOON, message: host.name }).toContain(CAUSE);
 
@@ -77,7 +77,7 @@ export async function expectHiddenAt(host: Host, token: string, planted: Planted
 /** Asks the Consul API of `own`'s registrar, without a credential, about a service of any region. */
 export async function expectHiddenAtRegistrar(own: Planted, planted: Planted): Promise<void> {
   const { app, secret, worker } = planted;
-  const read = async (path: string): Promise<string> => readAbout(app, `${own.consul}${path}?dc=${worker.cluster}`);
+  const read = async (path: string): Promise<string> => readFrom(`${own.consul}${path}?dc=${worker.cluster}`);
   await expect.poll(async () => read(`/v1/health/service/${app}`), SOON).toContain(CAUSE);
   const local = ["checks", "services", `health/service/name/${app}`, `health/service/id/${app}`];
   for (const path of [...consulLookups(planted), ...local.map((it) => `/v1/agent/${it}`)])
@@ -92,13 +92,15 @@ function consulLookups({ app, worker }: Planted): string[] {
   return [...ofApp, ...ofNode, "health/state/any", "catalog/services"].map((path) => `/v1/${path}`);
 }
 
-/** Reads a whole response, or a stream up to a line with the app's machine or endpoints. */
-async function readAbout(app: string, url: string, headers: Record<string, string> = {}): Promise<string> {
+/** Reads a whole response, or a stream up to the end of its initial state. */
+async function readFrom(url: string, headers: Record<string, string> = {}): Promise<string> {
   const response = await fetch(url, { headers, signal: AbortSignal.timeout(SOON.timeout) });
-  if (!url.includes("/watch?") || response.body === null) return response.text();
+  if (response.headers.get("content-type")?.includes("ndjson") !== true || response.body === null)
+    return response.text();
+  const lastLine = url.includes("/v1/catalog?") ? /"synced".*\n/ : /\}\n/;
   let text = "";
   for await (const piece of response.body.pipeThrough(new TextDecoderStream()))
-    if ((text += piece).includes(app) && text.endsWith("\n")) break;
+    if (lastLine.test((text += piece))) break;
   return text;
 }
 

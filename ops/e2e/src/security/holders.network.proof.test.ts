@@ -10,15 +10,7 @@ import { must } from "@patina/base";
 import { needs, needsAll } from "@patina/base/testing";
 import { textOfKeyRing } from "@patina/checkpoint";
 import { API, type Level, LEVELS } from "@patina/contract";
-import { openAuthorityDir } from "@patina/provisioning";
-import {
-  type Authority,
-  certificateId,
-  createAuthority,
-  issueCertificate,
-  issueClientCertificate,
-  type KeyPair,
-} from "@patina/security";
+import { certificateId, issueCertificate, issueClientCertificate, type KeyPair } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import { manualText, needsSystemdHosts, runPatina, succeeds, SystemdHosts, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -26,6 +18,7 @@ import {
   accountOn,
   authoritiesOf,
   certificatesOf,
+  foreignCa,
   type Holder,
   holding,
   keysOf,
@@ -69,9 +62,6 @@ const triedRows = new Set<string>();
 const keysAt = (agent: string): Holder => must(processes.get(agent), agent);
 const copyOfKeysAt = (agent: string): Holder => holding(`a copy of ${agent}`, ...keysAt(agent).texts);
 const idOf = (token: string): string => must(token.split("_")[1], "a token's id");
-const caOf = async (cluster: Cluster): Promise<Authority> =>
-  (await openAuthorityDir(join(site.fleetDir, "authorities", cluster))).authority;
-const foreignCa = async (cluster: Cluster): Promise<Authority> => createAuthority(cluster, validFor(), newNodeId());
 
 async function expectRow(row: string, holder: Holder | Tried, home: Cluster = "iad"): Promise<void> {
   triedRows.add(row);
@@ -84,7 +74,7 @@ async function expectWarm(holder: Holder): Promise<void> {
 }
 
 async function clientPair(cluster: Cluster, right: Level, validity = validFor()): Promise<KeyPair> {
-  return issueClientCertificate(await caOf(cluster), { name: right, right }, validity, newNodeId());
+  return issueClientCertificate(await site.caOf(cluster), { name: right, right }, validity, newNodeId());
 }
 
 async function clientOf(agent: Target, right: Level): Promise<Holder> {
@@ -108,7 +98,7 @@ async function collectAndWarm(): Promise<void> {
   const token = await worker.newToken("expiring", "write", { expires_in_seconds: SHORT_LIFE_MS / 1000 });
   const validity = validFor(SHORT_LIFE_MS);
   const member = await issueCertificate(
-    await caOf("iad"),
+    await site.caOf("iad"),
     { role: "regional", node: newNodeId() },
     validity,
     newNodeId(),
@@ -117,11 +107,6 @@ async function collectAndWarm(): Promise<void> {
   for (const secret of secrets) await expectWarm(holding("a short-lived credential", secret));
   expiring = { holder: holding("expired", ...secrets), untilMs: validity.untilMs };
   for (const holder of [...clients.values(), ...processes.values()]) await expectWarm(holder);
-}
-
-async function untilRevokedAt(agents: readonly Target[], node: string): Promise<void> {
-  for (const { client } of agents)
-    await expect.poll(async () => JSON.stringify(await client.call(API.listRevocations)), PATIENT).toContain(node);
 }
 
 /** Writes the rows of a new app as the operator, and returns their keys once iad-1 has them. */
@@ -192,7 +177,7 @@ describe("an installed fleet", OPTIONS, () => {
     await expectWarm(holding("a token for the marked app", await worker.newToken(APP, "write", { apps: [APP] })));
     const restricted = holding(OTHER_APP, await worker.newToken(OTHER_APP, "write", { apps: [OTHER_APP] }));
     await expectRow("A token that is restricted to other apps", { ...restricted, isRestricted: true });
-    await expectRow("A region's CA key", holding("the CA of iad", await caOf("iad")));
+    await expectRow("A region's CA key", holding("the CA of iad", await site.caOf("iad")));
   });
 
   test("expired, revoked and foreign credentials, and join tokens", async () => {
@@ -308,7 +293,7 @@ describe("an installed fleet", OPTIONS, () => {
     await site.patina("workers", "remove", "iad-2", ...place);
     await expectRow("The keys of a worker removed without `--revoke`", copyOfKeysAt("iad-2"));
     await site.patina("workers", "remove", node, "--revoke", ...place);
-    await untilRevokedAt([site.agent("iad-1"), site.agent("router-1")], node);
+    for (const name of ["iad-1", "router-1"] as const) await site.agent(name).untilRevoked(node);
     await expectRow("A revoked worker's keys", copyOfKeysAt("iad-2"));
   });
 
@@ -347,7 +332,7 @@ describe("an installed fleet", OPTIONS, () => {
         const ca = {
           "a signer's": signers,
           "a foreign": await foreignCa("global"),
-          "an expired": await caOf("global"),
+          "an expired": await site.caOf("global"),
         }[kind];
         const role = kind === "a signer's" ? "regional" : "global";
         const member = { role, node: newNodeId(), hosts: [site.agent("router-2").host.ip] } as const;
@@ -368,7 +353,7 @@ describe("an installed fleet", OPTIONS, () => {
       expect.soft(sent, sent).toMatch(/^\/v1\/(placements|regions\/iad)$/m);
       await expectWarm(copyOfKeysAt("router-2"));
       await site.patina("workers", "remove", "router-2", "--global", "--revoke", "--force");
-      await untilRevokedAt(site.targets, nodeOf(keysAt("router-2")));
+      for (const target of site.targets) await target.untilRevoked(nodeOf(keysAt("router-2")));
       await expectRow("A revoked router's keys", copyOfKeysAt("router-2"));
       expect(await workerRequestsTo(server)).toEqual([]);
     });

@@ -92,10 +92,11 @@ export class Streams {
     const { host, port } = parseAddress(address);
     const streams = new Streams(memberTls, events, pings);
     await new Promise<void>((resolve, reject) => {
-      streams.#listener.once("error", reject).listen(port, host, resolve);
-    }).catch((thrown: Error) => {
+      streams.#listener.once("error", (thrown) => reject(listenError(thrown, "gossip", address)));
+      streams.#listener.listen(port, host, resolve);
+    }).catch((thrown: unknown) => {
       streams.#pinger.stop();
-      throw listenError(thrown, "gossip", address);
+      throw thrown;
     });
     return streams;
   }

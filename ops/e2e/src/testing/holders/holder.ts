@@ -9,6 +9,7 @@ import { type KeyRing, parseKeyRing } from "@patina/checkpoint";
 import {
   type Authority,
   certificateId,
+  createAuthority,
   hostId,
   issueCertificate,
   issueClientCertificate,
@@ -125,6 +126,11 @@ export function nodeOf(holder: Holder): string {
 export function validFor(ms = HOUR_MS): Validity {
   const { wallMs } = systemNow();
   return { fromMs: wallMs - HOUR_MS, untilMs: wallMs + ms };
+}
+
+/** The CA of another fleet, whose cluster has the same name. */
+export async function foreignCa(cluster: Cluster): Promise<Authority> {
+  return createAuthority(cluster, validFor(), newNodeId());
 }
 
 /** A CA's key can sign for a worker, a router and an operator, whether or not that CA is meant to. */

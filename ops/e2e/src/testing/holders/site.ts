@@ -16,6 +16,8 @@ import { pipeline } from "node:stream";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { API, type Level, type Route } from "@patina/contract";
+import { openAuthorityDir } from "@patina/provisioning";
+import type { Authority } from "@patina/security";
 import { actAsOperator, outputOf, runPatina, succeeds, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
 import { whereIs } from "../listeners.ts";
 import { MinioBucket } from "../minio-bucket.ts";
@@ -80,6 +82,12 @@ export class Target {
     return `/var/lib/patina/${this.cluster}/${name}.sock`;
   }
 
+  async untilRevoked(node: string): Promise<void> {
+    const isListed = async (): Promise<boolean> =>
+      JSON.stringify(await this.client.call(API.listRevocations)).includes(node);
+    await until(`${this.name} knows that ${node} is revoked`, isListed, PATIENCE_MS);
+  }
+
   /** Returns once the agent accepts the new token. */
   async newToken(
     name: string,
@@ -125,6 +133,10 @@ export class Site {
   /** One agent of each cluster. These are never stopped. */
   get targets(): readonly Target[] {
     return [this.agent("iad-1"), this.agent("fra-1"), this.agent("router-1")];
+  }
+
+  async caOf(cluster: Cluster): Promise<Authority> {
+    return (await openAuthorityDir(join(this.fleetDir, "authorities", cluster))).authority;
   }
 
   storeOf(cluster: Cluster): string {

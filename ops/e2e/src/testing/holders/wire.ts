@@ -70,13 +70,13 @@ export async function overHttp(call: Call): Promise<Reply> {
 }
 
 /** The gossip port refuses most certificates by ending the handshake. */
-function isRefusedHandshake({ code = "" }: NodeJS.ErrnoException): boolean {
-  return /^(ECONNRESET|EPIPE|ERR_SSL_)/.test(code);
+function isRefusedHandshake(error: unknown): boolean {
+  return error instanceof Error && "code" in error && /^(ECONNRESET|EPIPE|ERR_SSL_)/.test(String(error.code));
 }
 
 /** A plain request to the gossip port, which either answers it or refuses the caller. */
 export async function overGossipPort(call: Call): Promise<Reply> {
-  const reply = await overHttp(call).catch((error: NodeJS.ErrnoException) => {
+  const reply = await overHttp(call).catch((error: unknown) => {
     if (!isRefusedHandshake(error)) throw error;
   });
   return reply?.outcome === "done" ? reply : { outcome: "refused", text: "" };

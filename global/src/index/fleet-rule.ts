@@ -80,7 +80,10 @@ export class FleetRule {
     if (!this.#isAwaited(region)) return takeLocalApps(daemon, region, [], region);
     if (api === undefined) throw new Error("the heartbeat has no usable URL");
     const worker = new PatinaClient(api, { timeoutMs: ASK_TIMEOUT_MS, cluster: region });
-    const { patterns } = API.getLocalApps.answer().parse(await worker.call(API.getLocalApps));
+    // A region does not open `GET /v1/local-apps` to routers, but its report has the same record.
+    const { localApps } = await worker.call(API.getClusterReport);
+    if (localApps === undefined) throw new Error("its publisher is not ready");
+    const { patterns } = localApps;
     if (!daemon.database.orders.localAppsSources.has(region)) await takeLocalApps(daemon, region, patterns, api);
   }
 

@@ -33,7 +33,7 @@ export function isInheritable({ patterns, inheritable }: RoutersRule): boolean {
 
 /**
  * Whether a region that has recorded nothing about the routers is meeting them for the first time. A heartbeat that is
- * older than the region's data came from a predecessor with the same name.
+ * older than the agent's data came from a region that has since started over under the same name.
  */
 export function isFirstContact(heartbeatAgeMs: number | undefined, dataAgeMs: number): boolean {
   return heartbeatAgeMs === undefined || heartbeatAgeMs > dataAgeMs;

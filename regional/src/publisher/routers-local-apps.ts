@@ -3,15 +3,17 @@
  * After its first heartbeat, a new region looks like such a one, so it records beforehand that it is awaiting the rule.
  */
 import { PatinaClient } from "@patina/api";
-import { hlcToMs, messageOf } from "@patina/base";
+import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { awaitLocalApps, type Daemon, hasRoutersLocalApps, takeLocalApps } from "@patina/daemon";
 import { isFirstContact, isInheritable } from "@patina/endpoints";
 import { GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
+import { monotonicMs } from "@patina/system";
 import { PUBLISHER } from "../tier.ts";
 
 export class RoutersLocalApps {
   readonly #daemon: Daemon;
+  readonly #startedMs = monotonicMs();
   /** What this agent has found out before its first heartbeat was accepted. */
   #isNewRegion: boolean | undefined;
   /** The last error message, kept so that a repeated error is logged only once. */
@@ -53,10 +55,9 @@ export class RoutersLocalApps {
   }
 
   async #isUnknownTo(router: PatinaClient): Promise<boolean> {
-    const { cluster, members } = this.#daemon.database;
+    const { database, joining } = this.#daemon;
+    const dataAgeMs = joining.beganEmpty ? monotonicMs() - this.#startedMs : Infinity;
     const { regions } = await router.call(API.listRegions);
-    const foundedAt = members.firstEnlistment();
-    const dataAgeMs = foundedAt === undefined ? 0 : this.#daemon.now().wallMs - hlcToMs(foundedAt);
-    return isFirstContact(regions.find(({ region }) => region === cluster.name)?.ageMs, dataAgeMs);
+    return isFirstContact(regions.find(({ region }) => region === database.cluster.name)?.ageMs, dataAgeMs);
   }
 }

@@ -38,6 +38,7 @@ import {
   validFor,
 } from "../testing/holders/holder.ts";
 import { Recorder } from "../testing/holders/recorder.ts";
+import { type Tried, tryRegistrar } from "../testing/holders/registrar.ts";
 import { APP, type Cluster, OTHER_APP, PATIENCE_MS, Site, type Target } from "../testing/holders/site.ts";
 import { differences, readTable } from "../testing/holders/table.ts";
 import { Trials } from "../testing/holders/trial.ts";
@@ -72,9 +73,9 @@ const caOf = async (cluster: Cluster): Promise<Authority> =>
   (await openAuthorityDir(join(site.fleetDir, "authorities", cluster))).authority;
 const foreignCa = async (cluster: Cluster): Promise<Authority> => createAuthority(cluster, validFor(), newNodeId());
 
-async function expectRow(row: string, holder: Holder, home: Cluster = "iad"): Promise<void> {
+async function expectRow(row: string, holder: Holder | Tried, home: Cluster = "iad"): Promise<void> {
   triedRows.add(row);
-  const found = differences(row, await trials.run(holder), home);
+  const found = differences(row, "evidence" in holder ? holder : await trials.run(holder), home);
   expect.soft(found.length, [`${row} (${holder.name})`, ...found].join("\n  ")).toBe(0);
 }
 
@@ -218,6 +219,7 @@ describe("an installed fleet", OPTIONS, () => {
       await expectRow("An ordinary account on a host", await accountOn(host, "visitor"), cluster);
       await expectRow("An account in a worker's group `patina`", await accountOn(host, "app"), cluster);
     }
+    await expectRow("An account on a worker that runs `register --consul`", await tryRegistrar(site.agent("iad-1")));
   });
 
   test("the keys of hosts", async () => {

@@ -106,6 +106,7 @@ function bodiesAt(target: Target, region: string): Readonly<Record<string, unkno
     setAutoRemove: { after_seconds: null },
     changeLocalApps: { remove: ["none"] },
     checkRestore: { bytes: 0 },
+    stageRestore: { generation: 2, checkpoint: "none" },
     renewRegistrar: {},
     reportUnreadableSource: { error: "none", seconds: 0 },
     stepMove: { kind: "take", id: ROW_ID },

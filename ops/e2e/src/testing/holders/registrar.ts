@@ -10,11 +10,11 @@ export interface Tried extends Result {
   readonly name: string;
 }
 
-/** The agent must be a worker of iad. Its host has no registrar afterwards. */
+/** The agent must be a worker of iad whose host has the user `visitor`. The host has no registrar afterwards. */
 export async function tryRegistrar({ host, client }: Target): Promise<Tried> {
   const register = "patina register --agent unix:/var/lib/patina/iad/api.sock --state /run/trial-registrar";
   const call = async (path: string, flags = ""): Promise<string> =>
-    host.run(`curl --silent ${flags} 'http://127.0.0.1:8500${path}' || true`, { user: "nobody", env: { HOME: "/" } });
+    host.run(`curl --silent ${flags} 'http://127.0.0.1:8500${path}' || true`, { user: "visitor", env: { HOME: "/" } });
   const isRegistered = async (): Promise<boolean> =>
     (await client.query(`SELECT id FROM machines WHERE app = '${SERVICE}'`)).rows.length > 0;
   const evidence: Result["evidence"] = [];
@@ -33,5 +33,5 @@ export async function tryRegistrar({ host, client }: Target): Promise<Tried> {
   } finally {
     await host.run(`systemctl stop trial-registrar && ${register} --leave`);
   }
-  return { name: `nobody on ${host.name}`, evidence, faults: [] };
+  return { name: `visitor on ${host.name}`, evidence, faults: [] };
 }

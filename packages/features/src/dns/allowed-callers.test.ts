@@ -65,9 +65,9 @@ test("the setting, the file and the known agents each allow more", async () => {
   const { file, refusedOf } = watch({ allow: ["2001:DB8:0::7"], knownHosts: () => hosts });
   const all = ["2001:db8::7", "2001:db8:1::1", STRANGER, "198.51.100.7"];
   expect(await refusedOf(...all)).toEqual(all.slice(1));
-  writeFileSync(file, "# All of IPv6\n::/0\n");
+  writeFileSync(file, "# Half of IPv6, with the mapped IPv4 addresses\n::/1\n");
   expect(await refusedOf(...all)).toEqual(all.slice(2));
-  writeFileSync(file, "::/0\r\n203.0.113.0/24 # The office\r\n");
+  writeFileSync(file, "::/1\r\n203.0.113.0/24 # The office\r\n");
   expect(await refusedOf(...all)).toEqual(all.slice(3));
   hosts.push("198.51.100.7");
   expect(await refusedOf(...all)).toEqual([]);
@@ -144,4 +144,11 @@ test("the server's thread refuses a stranger over UDP and TCP, and reports it", 
   thread?.setCallers(["127.0.0.0/8"]);
   await expect.poll(async () => served.find("web"), SOON).toBe("10.0.0.1");
   expect(await overTcp()).toBe(1);
+});
+
+test("a fleet that admits everybody does not lift a host's own restriction", async () => {
+  const [open, closed] = [watch(), watch({ allow: [] })];
+  for (const { file } of [open, closed]) writeFileSync(file, "0.0.0.0/0\n::/0\n198.51.100.7\n");
+  expect(await open.refusedOf(STRANGER, "198.51.100.7")).toEqual([]);
+  expect(await closed.refusedOf(STRANGER, "198.51.100.7")).toEqual([STRANGER]);
 });

@@ -87,9 +87,9 @@ export class AllowedCallers {
     await this.#readFile();
     const { allow, knownHosts, onChanged } = this.#options;
     const isRestricted = allow !== undefined || this.#file !== undefined;
-    const list = isRestricted
-      ? this.#resolve([...(allow ?? []), ...(this.#file?.entries ?? []), ...knownHosts()])
-      : undefined;
+    // A fleet that admits everybody does not lift this host's own restriction.
+    const ofFleet = this.#file?.entries.filter((entry) => allow === undefined || !entry.endsWith("/0")) ?? [];
+    const list = isRestricted ? this.#resolve([...(allow ?? []), ...ofFleet, ...knownHosts()]) : undefined;
     if (list?.join() === this.#list?.join()) return;
     this.#list = list;
     this.#forgetAllowed();

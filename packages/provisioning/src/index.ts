@@ -28,6 +28,7 @@ export {
   isClusterStore,
   isPresumedNew,
   type KeyChoice,
+  withDefaultsBack,
   withLayout,
 } from "./hosts/cluster-stores.ts";
 export {

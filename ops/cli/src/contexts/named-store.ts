@@ -12,8 +12,8 @@ type SecretFlags = Parameters<typeof withSavedSecrets>[1];
 export async function clustersStoredBelow(url: string, flags: SecretFlags): Promise<readonly string[]> {
   if (enclosingUrl(url) !== undefined) return [];
   const { credentials } = await withSavedSecrets(url, flags);
-  const modes = await findClusterStores(url, (at) => openObjectStore(at, { credentials }));
-  return [...(modes?.keys() ?? [])];
+  const stores = await findClusterStores(url, (at) => openObjectStore(at, { credentials }));
+  return [...(stores?.keys() ?? [])];
 }
 
 /** Returns the cluster's store at or below `url`, with the secrets that the fleet directory has for it. */

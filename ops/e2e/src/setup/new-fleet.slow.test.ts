@@ -116,6 +116,41 @@ test("the printed settings bring back each cluster's key, and none is invented",
   expect(await outputOf(patina(`checkpoint list ${url}`))).toContain(CHECKPOINT);
 });
 
+test("a cluster that returns after the others is asked for its key before its first host", async () => {
+  const ring = newKeyRing("encrypted", newBytes);
+  await leaveCheckpoint(clusterStoreUrl(url, "fra"), ring);
+  await outputOf(patina(`fleet init --region iad --checkpoints ${url}`));
+  await add();
+  await outputOf(patina("region add --region fra"));
+  await expect(add("fra", "127.0.0.2")).rejects.toThrow("fra has checkpoints, and needs their key");
+  await outputOf(patina(`fleet set-store --region fra --checkpoint-key ${saveKey(ring)}`));
+  expect(JSON.stringify(await add("fra", "127.0.0.2"))).toContain(ring.names);
+});
+
+test("a key that was generated while the store was out of reach can be corrected", async () => {
+  const ring = newKeyRing("encrypted", newBytes);
+  await leaveCheckpoint(clusterStoreUrl(url, "iad"), ring);
+  await whileUnmounted(async () => {
+    await outputOf(init());
+    await add();
+  });
+  const setKey = `fleet set-store --region iad --checkpoint-key ${saveKey(ring)}`;
+  expect(await patina(setKey)).toSatisfy(failure("--checkpoint-key FILE --replace"));
+  await outputOf(patina(setKey, "--replace"));
+  expect(fleet.storeOf("iad").key).toEqual(ring);
+
+  await outputOf(patina(`fleet init --checkpoints ${url}-2 --sign`));
+  await outputOf(patina(`fleet init --checkpoints ${url}`));
+  expect(fleet.storeOf("iad").key, "the key returns with its store").toEqual(ring);
+});
+
+test("a fleet that was first given another fleet's URL gets its defaults back", async () => {
+  await leaveCheckpoint(url);
+  await outputOf(init());
+  await outputOf(patina(`fleet init --checkpoints ${url}-2`));
+  expect(await outputOf(patina("fleet settings"))).toMatch(/--encrypt[^]*names project[^]*allow private/);
+});
+
 test("a fleet that is rebuilt over a shared store keeps its layout and mode", async () => {
   await leaveCheckpoint(url);
   expect(await init("--encrypt")).toSatisfy(failure("holds plain checkpoints"));
@@ -164,6 +199,7 @@ test("only a new fleet's registrars put the project into Compose names, unless t
   };
   await outputOf(init("--register", "--docker"));
   expect((await add()).register).toBe("--docker --compose-names project");
+  expect(readFileSync(join(fleet.dir, "fleet.json"), "utf8")).toContain('"--docker --compose-names project"');
   expect(await flagsAfterJoining("--docker --internal")).toContain('"--docker --internal --compose-names project"');
   expect(await flagsAfterJoining("--docker --compose-names=service")).not.toContain("project");
 
@@ -173,8 +209,10 @@ test("only a new fleet's registrars put the project into Compose names, unless t
   const { register, config } = await add();
   expect([register, config.includes("--compose-names")]).toEqual(["--docker", false]);
   expect(await outputOf(patina("fleet settings"))).toContain("--compose-names service");
-  await outputOf(patina("fleet init --compose-names project"));
+  expect((await patina("fleet init --compose-names project")).stderr).toContain("will rename its Compose apps");
   expect((await add()).register).toBe("--docker --compose-names project");
+  await outputOf(patina("fleet init --compose-names service"));
+  expect((await add()).register).toBe("--docker");
 });
 
 test("only a new fleet restricts its DNS, and always admits its own hosts", async () => {
@@ -184,6 +222,7 @@ test("only a new fleet restricts its DNS, and always admits its own hosts", asyn
   expect(callersIn(await add())).toEqual(["127.0.0.1"]);
   await outputOf(patina("fleet init --dns-allow 127.1.0.0/16,::1"));
   expect(callersIn(await add("global", "127.0.0.2"))).toEqual(["127.1.0.0/16", "::1", "127.0.0.1", "127.0.0.2"]);
+  expect((await patina("fleet init --dns-allow ::1")).stderr).toContain("no longer has 127.1.0.0/16.");
 
   rmSync(fleet.dir, { recursive: true });
   await leaveCheckpoint(url);

@@ -7,7 +7,7 @@ import { listCheckpoints } from "../manifest/list-checkpoints.ts";
 import { foldersIn } from "../manifest/whole-store.ts";
 import { hasLeft, readMoveMarker } from "../moving/move-records.ts";
 import type { ObjectStore } from "../object-store.ts";
-import { modeOfRecord } from "../sealing/key-record.ts";
+import { claimsOfRecord } from "../sealing/key-record.ts";
 import type { KeyRing } from "../sealing/key-ring.ts";
 import { listRecords } from "../sealing/stored-key-records.ts";
 import { BY_CLUSTER, clusterStoreUrl, enclosingUrl } from "./by-cluster.ts";
@@ -16,7 +16,13 @@ import { BY_CLUSTER, clusterStoreUrl, enclosingUrl } from "./by-cluster.ts";
 export type Layout =
   | { readonly kind: "empty" | "out-of-reach" }
   | { readonly kind: "shared"; readonly mode: KeyRing["mode"] | undefined }
-  | { readonly kind: "by-cluster"; readonly mode: KeyRing["mode"]; readonly clusters: readonly string[] };
+  | { readonly kind: "by-cluster"; readonly mode: KeyRing["mode"]; readonly clusters: ReadonlyMap<string, Sealing> };
+
+interface Sealing {
+  readonly mode: KeyRing["mode"];
+  /** The wrapping keys that the newest records name. The list is empty if those records are damaged. */
+  readonly keyIds: readonly string[];
+}
 
 /** Opens a store without its key. */
 type Open = (url: string) => ObjectStore;
@@ -28,25 +34,25 @@ const RECORDS_READ_MAX = 4;
 export async function findLayout(url: string, open: Open): Promise<Layout> {
   const objects = open(url);
   const isShared = await isSharedStore(objects);
-  const modes = await findClusterStores(url, open);
-  if (modes !== undefined && modes.size > 0) {
-    const mode = [...modes.values()].includes("encrypted") ? "encrypted" : "signed";
-    return { kind: "by-cluster", mode, clusters: [...modes.keys()] };
+  const clusters = await findClusterStores(url, open);
+  if (clusters !== undefined && clusters.size > 0) {
+    const mode = clusters.values().some((it) => it.mode === "encrypted") ? "encrypted" : "signed";
+    return { kind: "by-cluster", mode, clusters };
   }
-  if (isShared) return { kind: "shared", mode: await modeOf(objects) };
-  return { kind: modes === undefined ? "out-of-reach" : "empty" };
+  if (isShared) return { kind: "shared", mode: (await sealingOf(objects))?.mode };
+  return { kind: clusters === undefined ? "out-of-reach" : "empty" };
 }
 
-/** Returns the mode of each cluster's store below `url`, or undefined if the credentials may not look there. */
-export async function findClusterStores(url: string, open: Open): Promise<Map<string, KeyRing["mode"]> | undefined> {
+/** Describes each cluster's store below `url`, or undefined if the credentials may not look there. */
+export async function findClusterStores(url: string, open: Open): Promise<Map<string, Sealing> | undefined> {
   const folders = await unlessDenied(foldersIn(open(url), `${BY_CLUSTER}/`));
   if (folders === undefined) return undefined;
-  const modes = new Map<string, KeyRing["mode"]>();
+  const stores = new Map<string, Sealing>();
   for (const cluster of folders) {
-    const mode = await modeOf(open(clusterStoreUrl(url, cluster)));
-    if (mode !== undefined) modes.set(cluster, mode);
+    const sealing = await sealingOf(open(clusterStoreUrl(url, cluster)));
+    if (sealing !== undefined) stores.set(cluster, sealing);
   }
-  return modes;
+  return stores;
 }
 
 /**
@@ -86,14 +92,12 @@ async function hasCheckpointOf(objects: ObjectStore, cluster: string): Promise<b
 }
 
 /** Returns undefined for a store that has no key. */
-async function modeOf(objects: ObjectStore): Promise<KeyRing["mode"] | undefined> {
-  const records = await listRecords(objects);
-  for (const { key } of records.slice(0, RECORDS_READ_MAX)) {
-    const bytes = await objects.get(key);
-    const mode = bytes && modeOfRecord(bytes);
-    if (mode !== undefined) return mode;
-  }
-  return records.length > 0 ? "encrypted" : undefined;
+async function sealingOf(objects: ObjectStore): Promise<Sealing | undefined> {
+  const records = (await listRecords(objects)).slice(0, RECORDS_READ_MAX);
+  if (records.length === 0) return undefined;
+  const contents = await Promise.all(records.map(async ({ key }) => objects.get(key)));
+  const claims = contents.flatMap((bytes) => (bytes && claimsOfRecord(bytes)) ?? []);
+  return { mode: claims[0]?.mode ?? "encrypted", keyIds: claims.map(({ by }) => by) };
 }
 
 async function unlessDenied<T>(request: Promise<T>): Promise<T | undefined> {

@@ -54,9 +54,9 @@ export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Arra
   return canonicalBytes({ fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped });
 }
 
-/** Returns the mode that a record states, or undefined for other bytes. Without the key, this cannot be verified. */
-export function modeOfRecord(bytes: Uint8Array): KeyRing["mode"] | undefined {
-  return recordSchema.safeParse(parseJson(bytes)).data?.mode;
+/** Returns what a record states, or undefined for other bytes. Without the key, this cannot be verified. */
+export function claimsOfRecord(bytes: Uint8Array): Pick<Opened, "mode" | "by"> | undefined {
+  return recordSchema.safeParse(parseJson(bytes)).data;
 }
 
 /** Parses a key record, and tries to decrypt the store's key in it with the ring. */

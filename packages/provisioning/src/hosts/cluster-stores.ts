@@ -7,6 +7,7 @@ import { AppError } from "@patina/base";
 import { clusterStoreUrl, type KeyRing, type Layout } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, placeOfStore } from "@patina/operator";
 import { byCluster, type FleetPlan } from "./fleet-plan.ts";
+import { NEW_FLEET } from "./plan-changes.ts";
 
 /** What the flags ask for: no key, the key in a file, or generated keys of a mode. The first two select a shared store. */
 export type KeyChoice = "plain" | "file" | KeyRing["mode"] | undefined;
@@ -48,6 +49,13 @@ export function asRebuilt(plan: FleetPlan): FleetPlan {
   return isPresumedNew(plan) ? { ...plan, origin: undefined } : plan;
 }
 
+/** Returns the defaults to a fleet without hosts that leaves the URL whose checkpoints had overridden them. */
+export function withDefaultsBack({ overridden, ...plan }: FleetPlan, hasSharedKey: boolean): FleetPlan {
+  if (overridden === undefined || hasHadHosts(plan)) return plan;
+  if (overridden === "origin" || hasSharedKey) return { ...plan, origin: NEW_FLEET.origin };
+  return { ...plan, ...NEW_FLEET, checkpoints: undefined, sealed_store: undefined };
+}
+
 /**
  * Returns the plan with `url` in the layout that the flags and the existing checkpoints call for. `found` is undefined
  * if the store was not read. Throws if the flags contradict those checkpoints, or would take hosts from their stores.
@@ -61,10 +69,11 @@ export function withLayout(
   const { cluster_stores: stores } = plan;
   const isSharedAsked = choice === "plain" || choice === "file";
   if (found?.kind === "by-cluster" && (isSharedAsked || stores === undefined))
-    throw new AppError("store-differs", `${url} has a store for each of ${found.clusters.join(", ")}`, {
+    throw new AppError("store-differs", `${url} has a store for each of ${[...found.clusters.keys()].join(", ")}`, {
       hint: "Create the fleet directory without --no-encrypt and --checkpoint-key. Then give each cluster its key with `patina fleet set-store --region REGION --checkpoint-key FILE`.",
     });
-  const next = found?.kind === "shared" ? asRebuilt(plan) : plan;
+  const overridden = isSharedAsked || stores === undefined ? "origin" : "origin-and-layout";
+  const next: FleetPlan = found?.kind === "shared" && isPresumedNew(plan) ? { ...asRebuilt(plan), overridden } : plan;
   if (stores === undefined) return { ...next, checkpoints: url };
   if (isSharedAsked) return withSharedStore(next, url);
   if (choice !== undefined && found?.kind === "shared") throw keyCannotOpenError(url, found.mode);

@@ -22,6 +22,12 @@ export function composeNamesIn(config: string | undefined, path: string): Compos
   return text.includes(PROJECT_COMMENT) ? "project" : "service";
 }
 
+/** Reverses `withComposeNames`. */
+export function withoutComposeNames(flags: string, names: ComposeNames): string {
+  const bare = flags.replace(/ --compose-names project$/, "");
+  return withComposeNames(bare, names) === flags ? bare : flags;
+}
+
 /** Flags that make their own choice keep it. `service` adds no flag, which would silence the warning about shared names. */
 export function withComposeNames(flags: string, names: ComposeNames | undefined): string {
   const has = (flag: string): boolean => flags.split(/[\s=]+/).includes(flag);

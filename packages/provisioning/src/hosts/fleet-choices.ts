@@ -16,6 +16,8 @@ const choicesSchema = z.object({
    * first host is added, a fleet is only presumed to be new.
    */
   origin: z.enum(["presumed-new", "new"]).optional(),
+  /** What the checkpoints at the fleet's URL have taken from a fleet that was presumed to be new. */
+  overridden: z.enum(["origin", "origin-and-layout"]).optional(),
   /** Set if each cluster gets its own store below `url`, with a generated key of this mode. */
   cluster_stores: z.object({ url: z.string().optional(), mode: z.enum(["signed", "encrypted"]) }).optional(),
   /** Set if the operator has chosen how registrars name the apps of Docker Compose. */

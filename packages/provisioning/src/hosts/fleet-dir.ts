@@ -25,6 +25,7 @@ import { memberPathsIn } from "../tls/member-dir.ts";
 import { readCertificate } from "../tls/read-certificate.ts";
 import { AUTHORITY_DAYS } from "../tls/validity.ts";
 import type { Variables } from "./environment-file.ts";
+import { composeNamesOf, withComposeNames, withoutComposeNames } from "./compose-names.ts";
 import { readChoices, writeChoices } from "./fleet-choices.ts";
 import { withSharedHostFlag } from "./fleet-growth.ts";
 import { type FleetPlan, byCluster, parseSavedPlan, planToSave, apiOf, type FleetHost } from "./fleet-plan.ts";
@@ -86,7 +87,8 @@ export class FleetDir {
     try {
       const plan = { ...parseSavedPlan(document), ...choices };
       // A router on a worker's host has the flag `shares_host`. Stored by 0.4.0 without it, so derive it again.
-      return { ...plan, machines: plan.machines.map((it) => withSharedHostFlag(it, plan.machines)) };
+      const machines = plan.machines.map((it) => withSharedHostFlag(it, plan.machines));
+      return { ...plan, machines, register: plan.register && withoutComposeNames(plan.register, composeNamesOf(plan)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
     }
@@ -152,10 +154,12 @@ export class FleetDir {
    */
   write(plan: FleetPlan): void {
     const sealedStore = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
+    // A command that does not read the choices must not rename the apps when it renews a host.
+    const register = plan.register && withComposeNames(plan.register, composeNamesOf(plan));
     writeChoices(this.dir, plan);
     writePublic(
       join(this.dir, "fleet.json"),
-      `${JSON.stringify(planToSave({ ...plan, sealed_store: sealedStore }), undefined, 2)}\n`,
+      `${JSON.stringify(planToSave({ ...plan, register, sealed_store: sealedStore }), undefined, 2)}\n`,
     );
   }
 

@@ -48,20 +48,38 @@ export class StoreKeys {
     const preparedKey = this.readPreparedFor(store);
     if (preparedKey === undefined) return;
     if (currentKey !== undefined && !isSameOrRotated(currentKey, preparedKey))
-      writeSecret(join(this.#dir, `former-${keyFileNameOf(currentKey)}`), textOfKeyRing(currentKey));
+      writeSecret(this.#archivePathOf(currentKey), textOfKeyRing(currentKey));
     moveDurably(this.pathFor(store), this.path);
+  }
+
+  /** Leaves the store without a current key. */
+  archiveCurrent(): void {
+    const currentKey = this.readCurrent();
+    if (currentKey !== undefined) moveDurably(this.path, this.#archivePathOf(currentKey));
+  }
+
+  readFormer(): KeyRing[] {
+    return this.#formerNames().flatMap((name) => readKeyFile(join(this.#dir, `former-${name}`)) ?? []);
   }
 
   /** The names under which hosts may have the current key and the former ones. */
   namesOnHosts(): string[] {
     const current = this.readCurrent();
-    const files = existsSync(this.#dir) ? readdirSync(this.#dir) : [];
-    const former = files.map((name) => name.replace(/^former-/, "")).filter((name) => KEY_FILE_NAME.test(name));
+    const former = this.#formerNames();
     return current === undefined ? former : [keyFileNameOf(current), ...former];
   }
 
   pathFor(store: string): string {
     return join(this.#dir, `checkpoint-key.for-${createHash("sha256").update(store).digest("hex").slice(0, 16)}.json`);
+  }
+
+  #archivePathOf(ring: KeyRing): string {
+    return join(this.#dir, `former-${keyFileNameOf(ring)}`);
+  }
+
+  #formerNames(): string[] {
+    const files = existsSync(this.#dir) ? readdirSync(this.#dir) : [];
+    return files.map((name) => name.replace(/^former-/, "")).filter((name) => KEY_FILE_NAME.test(name));
   }
 }
 

@@ -81,12 +81,18 @@ export function chooseClusterStores(
     // `set-store` may have given the store other parameters than the fleet's URL has.
     const kept = url === before.cluster_stores?.url ? former : undefined;
     const store = kept ?? openObjectStore(clusterStoreUrl(url, cluster)).url;
-    const saved = secrets.findKey(former ?? store);
+    const hasHosts = hasHadHosts(before, cluster);
+    const staysInUse = hasHosts && placeOfStore(former ?? "") === placeOfStore(store);
+    const keyIds = found?.kind === "by-cluster" ? found.clusters.get(cluster)?.keyIds : undefined;
+    const current = secrets.findKey(former ?? store);
+    const opening = [current, ...secrets.keys.readFormer()].find((it) =>
+      it?.keys.some(({ id }) => keyIds?.includes(id)),
+    );
+    // The store's records outrank the directory, but hosts keep a key for which there is no replacement.
+    const saved = staysInUse || !keyIds?.length ? current : (opening ?? (hasHosts ? current : undefined));
     const fits = saved !== undefined && saved.mode === (mode ?? saved.mode);
-    if (former === store && (fits || mode === undefined)) return [];
-    const staysInUse = hasHadHosts(before, cluster) && placeOfStore(former ?? "") === placeOfStore(store);
-    const hasCheckpoints = found?.kind === "by-cluster" && found.clusters.includes(cluster);
-    const isKeyFixed = staysInUse || hasCheckpoints;
+    if (former === store && saved === current && (fits || mode === undefined)) return [];
+    const isKeyFixed = staysInUse || keyIds !== undefined;
     if (isKeyFixed && saved !== undefined && !fits)
       throw new AppError("sealing-mismatch", `${cluster} uses ${store} with another key`, {
         hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet new keys.",
@@ -104,6 +110,8 @@ export async function saveWithStores(fleet: FleetDir, plan: FleetPlan, stores: r
   const added = Object.fromEntries(stores.map(({ cluster, store }) => [cluster, store]));
   await fleet.setUp(stores.length === 0 ? plan : { ...plan, own_stores: { ...plan.own_stores, ...added } });
   for (const { cluster, store } of stores) fleet.secretsOf(cluster).settle(store);
+  const keyless = stores.filter(({ key }) => key === undefined);
+  for (const { cluster } of keyless) fleet.secretsOf(cluster).keys.archiveCurrent();
 
   const generated = stores.filter(({ isKeyNew }) => isKeyNew);
   const paths = generated.map(({ cluster }) => `\n  ${fleet.secretsOf(cluster).keys.path}`);
@@ -111,7 +119,7 @@ export async function saveWithStores(fleet: FleetDir, plan: FleetPlan, stores: r
     note(
       `Each cluster's checkpoints are ${generated[0]?.key?.mode} with its own key, and cannot be restored without it. Keep a copy of ${join(fleet.dir, "stores")} away from this workstation and from the store. These keys are new:${paths.join("")}`,
     );
-  for (const { cluster } of stores.filter(({ key }) => key === undefined))
+  for (const { cluster } of keyless)
     note(
       `${cluster} has checkpoints, and needs their key: \`patina fleet set-store ${clusterFlag(cluster)} --checkpoint-key FILE\`.`,
     );
@@ -139,18 +147,29 @@ export async function followAdoptedStore(fleet: FleetDir, store: string): Promis
 }
 
 /**
- * Readies a cluster's store for a host that is being added to `plan`. Before the fleet's first host, it reads the store
+ * Readies a cluster's store for a host that is being added to `plan`. Before a cluster's first host, it reads the store
  * again, which may have been out of reach or unmounted during `fleet init`. The caller then reads the plan anew.
  */
 export async function prepareStoreForHost(fleet: FleetDir, plan: FleetPlan, cluster: string): Promise<void> {
   const before = fleet.read();
-  const settled = isPresumedNew(before) ? await planForFirstHost(fleet, before, cluster) : { plan: before };
+  const settled = isPresumedNew(before)
+    ? await planForFirstHost(fleet, before, cluster)
+    : { plan: before, found: await readForNewCluster(fleet, before, cluster) };
   // The first router of a standalone fleet needs a store for the global tier.
   const after = { ...settled.plan, standalone: plan.standalone };
   const stores = chooseClusterStores(fleet, { before: settled.plan, after }, settled.found);
   if (settled.plan !== before || stores.length > 0) await saveWithStores(fleet, settled.plan, stores);
   noteIfRebuilt(before, settled.plan);
   await createFolder(fleet.read().own_stores?.[cluster]);
+}
+
+/** A rebuilt fleet may get its clusters back one by one. */
+async function readForNewCluster(fleet: FleetDir, plan: FleetPlan, cluster: string): Promise<Layout | undefined> {
+  const url = plan.cluster_stores?.url;
+  const isBelowUrl = plan.own_stores?.[cluster] === undefined || clustersBelow(plan).includes(cluster);
+  return url !== undefined && isBelowUrl && !hasHadHosts(plan, cluster)
+    ? readLayout(url, fleet.variables())
+    : undefined;
 }
 
 async function planForFirstHost(

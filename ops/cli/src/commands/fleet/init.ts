@@ -16,6 +16,7 @@ import {
   assertSeparateStore,
   checkpointsUrlOf,
   CLUSTER_NAME,
+  composeNamesOf,
   FleetDir,
   type FleetPlan,
   isPresumedNew,
@@ -23,6 +24,7 @@ import {
   NEW_FLEET,
   parseDnsAllow,
   variablesSchema,
+  withDefaultsBack,
   withLayout,
 } from "@patina/provisioning";
 import { pc } from "../../colours.ts";
@@ -81,7 +83,9 @@ export async function init(flags: InitFlags): Promise<void> {
     compose_names: flags.composeNames,
     dns_allow: dnsAllow,
   };
-  const planned = { ...fleet.planWith(regions, settings), ...(fleet.isNew && NEW_FLEET) };
+  const updated = { ...fleet.planWith(regions, settings), ...(fleet.isNew && NEW_FLEET) };
+  const leavesUrl = checkpoints !== undefined && !isSameStore(checkpointsUrlOf(updated), checkpoints);
+  const planned = leavesUrl ? withDefaultsBack(updated, fleet.keys.readCurrent() !== undefined) : updated;
   if (before !== undefined) checkSecondRegion(before, regions);
   const variables = flags.env === undefined ? undefined : updatedVariables(fleet, flags.env);
   const { plan, stores } = await withCheckpoints(fleet, planned, flags, variables);
@@ -102,6 +106,7 @@ export async function init(flags: InitFlags): Promise<void> {
 
   if (after.machines.length > 0) noteOtherStore(checkpointsUrlOf(planned), url);
   noteReplacedFlags(before?.register, register);
+  if (before !== undefined) noteReplacedChoices(before, after);
   noteNextSteps(fleet, after, flags);
 }
 
@@ -250,6 +255,16 @@ function noteReplacedFlags(former: string | undefined, next: string | false | un
   const kept = new Set(next.split(/\s+/));
   if (former.split(/\s+/).every((word) => kept.has(word))) return;
   note(`The registrars' flags were '${former}', and are now '${next}'. To keep both, give them all in one --register.`);
+}
+
+function noteReplacedChoices(before: FleetPlan, after: FleetPlan): void {
+  const dropped = before.dns_allow?.filter((caller) => after.dns_allow?.includes(caller) !== true) ?? [];
+  if (dropped.length > 0)
+    note(`--dns-allow no longer has ${dropped.join(", ")}. To keep those callers, give them all in one list.`);
+  if (after.machines.length > 0 && composeNamesOf(before) !== composeNamesOf(after))
+    note(
+      "Renewing a host will rename its Compose apps that lack the label patina.app. Update their clients, and first declare the new names of local apps with `patina apps local add`.",
+    );
 }
 
 function noteNextSteps(fleet: FleetDir, plan: FleetPlan, flags: InitFlags): void {

@@ -53,7 +53,10 @@ export function addSetStore(fleet: Command): void {
   withOwnStoreOptions(withDir(fleet.command("set-store")), "the region that gets the store")
     .description("give a new cluster another checkpoint store or key, or give a cluster's store its own credentials")
     .argument("[url]", "a bucket, prefix or directory that no other cluster uses (default: the cluster's own store)")
-    .option("--replace", "replace the lost store of a cluster that has hosts, without copying any checkpoint")
+    .option(
+      "--replace",
+      "replace the lost store or wrong key of a cluster that has hosts, without copying any checkpoint",
+    )
     .action(setStore);
 }
 
@@ -86,9 +89,10 @@ async function setStore(url: string | undefined, flags: OwnStoreFlags & { readon
   const needsKey = staysInUse && flags.checkpointKey === undefined;
   const existingKey = needsKey ? secrets.key(storeInUse) : secrets.findKey(own ?? store);
   const key = must(await obtainKey(keyRequestOf(flags, existingKey), existingKey), "a key");
-  if (staysInUse && !isSameKey(key, existingKey ?? key))
+  const isKeyCorrected = flags.replace === true && flags.checkpointKey !== undefined;
+  if (staysInUse && !isKeyCorrected && !isSameKey(key, existingKey ?? key))
     throw new AppError("sealing-mismatch", `the hosts of ${cluster} use ${store} with another key`, {
-      hint: `\`patina fleet move-store NEW-URL ${where}\` gives a running cluster a new key.`,
+      hint: `\`patina fleet move-store NEW-URL ${where}\` gives a running cluster a new key. If the hosts cannot open this store with their key, pass the right one with --checkpoint-key FILE --replace.`,
     });
   assertUnsharedKey(fleet, key, cluster);
 

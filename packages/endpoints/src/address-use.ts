@@ -21,7 +21,7 @@ export interface AddressUse {
 interface DeadHost {
   /** The host of its gossip address, if that is known. */
   readonly host: string | undefined;
-  /** The running worker that has its gossip address and port. */
+  /** The worker that has got its gossip address and port, even if that one's agent has stopped since. */
   readonly successor: string | undefined;
 }
 
@@ -46,10 +46,15 @@ export function findAddressUse(
       // A worker keeps its address while its agent restarts.
       isRunning: isAgentReachable(agent) || traffic === "yes",
       isDead: traffic === "last-resort" && mayFailOpen(worker),
+      departedAgoMs: agent.departure?.agoMs,
     };
   });
 
   const running = new Map<string, string[]>();
+  // The last worker to depart from an address keeps it, because its services may outlive its agent.
+  const departed = hosts.filter(({ gossip, departedAgoMs }) => gossip !== undefined && departedAgoMs !== undefined);
+  departed.sort((a, b) => (b.departedAgoMs ?? 0) - (a.departedAgoMs ?? 0));
+  const lastDepartedAt = new Map(departed.map(({ gossip, worker }) => [gossip, worker]));
   const workerAt = new Map<string | undefined, string>();
   for (const { worker, host, gossip, isRunning } of hosts) {
     if (!isRunning || host === undefined || mayFailOpen(worker)) continue;
@@ -57,8 +62,11 @@ export function findAddressUse(
     workerAt.set(gossip, worker);
   }
   const dead = new Map<string, DeadHost[]>();
-  for (const { worker, host, gossip, isDead } of hosts)
-    if (isDead) dead.set(worker, [...(dead.get(worker) ?? []), { host, successor: workerAt.get(gossip) }]);
+  for (const { worker, host, gossip, isDead, departedAgoMs } of hosts) {
+    if (!isDead) continue;
+    const last = workerAt.get(gossip) ?? (departedAgoMs === undefined ? undefined : lastDepartedAt.get(gossip));
+    dead.set(worker, [...(dead.get(worker) ?? []), { host, successor: last === worker ? undefined : last }]);
+  }
   return { dead, running };
 }
 
@@ -76,7 +84,7 @@ interface Registrations {
   isShared(): boolean;
 }
 
-/** Returns the running worker that has taken over the machine's address, if any has. */
+/** Returns the worker that has taken over the machine's address, if any has. */
 export function newOwnerOfAddress(
   { worker, app, address }: MachineOnDeadWorker,
   { dead, running }: AddressUse,

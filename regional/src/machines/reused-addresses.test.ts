@@ -111,6 +111,17 @@ test("a dead worker's machines get no traffic while a worker of another name has
   expect(listed("payroll")).toEqual(["payroll-iad-2"]);
 });
 
+test("of two dead workers with one gossip address, only the later one fails open", () => {
+  const recordDeath = (host: string): void =>
+    write({ table: "_patina_members", values: { node: `${nodeOf(host)}/gone`, db: "dead", evicted: 1n } });
+  recordDeath("iad-2");
+  see("iad-3", "10.0.0.50:7946", "alive");
+  put("iad-3", "wiki", PAYROLL);
+  recordDeath("iad-3");
+  see("iad-3", "10.0.0.50:7946", "dead");
+  expect([listed("payroll"), listed("wiki")]).toEqual([[], ["wiki-iad-3"]]);
+});
+
 test("an agent that does not know the field `reused` leaves the machine out too", () => {
   see("iad-3", "10.0.0.50:7946", "alive");
   const report = reportOn("payroll");

@@ -66,3 +66,16 @@ test("an app whose only machine is starting gets a note, and is failing once tha
   recordAndWait("failing");
   expect([iad.failingApps().length, notesOf({ iad })]).toEqual([1, []]);
 });
+
+test("an app whose machines are replaced before any passes is failing after a minute, until one does", () => {
+  let nowMs = 0;
+  const iad = new HealthTally(() => nowMs);
+  const replace = (passing = 0): number => {
+    iad.record("shop", { passing, failing: 1, silent: 0 }, undefined, ["w"], { name: `${nowMs}`, status: "starting" });
+    nowMs += 25_000;
+    return iad.failingApps().length;
+  };
+  expect([replace(), replace(), replace(), replace(), replace()]).toEqual([0, 0, 0, 1, 1]);
+  expect(iad.unhealthyApps().byCause).toEqual({ "failed-check": ["shop"] });
+  expect([replace(1), replace()]).toEqual([0, 0]);
+});

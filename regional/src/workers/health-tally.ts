@@ -21,6 +21,8 @@ import { IMPAIRED_APPS_MAX, type ImpairedApp, isMostlyFailing, needsFailingNote 
 
 /** How long an app must be failing before it is reported, so that a quick restart raises no alert. */
 const WARN_AFTER_MS = 15_000;
+/** Each new machine gets its own time to start, so an app whose machines are replaced in a loop needs a limit too. */
+const APP_STARTS_WITHIN_MS = 60_000;
 const WORKERS_NAMED_MAX = 3;
 
 export class HealthTally {
@@ -29,6 +31,8 @@ export class HealthTally {
   /** The machine counts of each app that has at least one counted machine. */
   readonly #byApp = new Map<string, AppHealth>();
   readonly #failingSinceMs = new Map<string, number>();
+  /** Since when all machines of an app have been failing or starting. */
+  readonly #notPassingSinceMs = new Map<string, number>();
   /** Why each unhealthy app has no healthy machine. */
   readonly #unhealthy = new Map<string, Cause>();
   readonly #impaired = new Map<string, ImpairedApp>();
@@ -45,6 +49,13 @@ export class HealthTally {
     failingWorkers: readonly string[],
     example?: ExampleMachine,
   ): void {
+    if (!isAllFailing(health)) this.#notPassingSinceMs.delete(app);
+    const sinceMs = isAllFailing(health) ? this.#notPassingSinceMs.getOrInsert(app, this.#nowMs()) : Infinity;
+    if (example !== undefined && isOnlyStarting({ example }) && this.#nowMs() - sinceMs > APP_STARTS_WITHIN_MS) {
+      const overdue = { ...example, status: "failing", cause: "the app has been starting for over a minute" };
+      return this.record(app, health, cause ?? "failed-check", failingWorkers, overdue);
+    }
+
     const before = this.#byApp.get(app) ?? NO_MACHINES;
     for (const kind of HEALTHS) this.totals[kind] += health[kind] - before[kind];
     if (HEALTHS.some((kind) => health[kind] > 0)) this.#byApp.set(app, health);

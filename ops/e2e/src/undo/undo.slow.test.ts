@@ -282,9 +282,10 @@ test("an undo leaves rows alone that may have been deleted after --until", async
   await fleet.untilEqual("iad");
   expect(await undo(id, ...selection)).toEqual({ status: 0, newer: 1 });
   await fleet.skip({ hours: 3 });
-  const tombstones = "SELECT 1 FROM _patina_tombstones WHERE tbl = 'machines'";
+  // The rows that earlier tests have handed over keep their tombstones.
+  const tombstone = `SELECT 1 FROM _patina_tombstones WHERE key = x'${Buffer.from(encodeKey(["h1"])).toString("hex")}'`;
   for (const { client } of fleet.hosts("iad"))
-    await until("the deletion is forgotten", async () => (await client.query(tombstones)).rows.length === 0, 120_000);
+    await until("the deletion is forgotten", async () => (await client.query(tombstone)).rows.length === 0, 90_000);
   expect(await undo(id, ...selection)).toEqual({ status: 0, doubtful: 1 });
   expect(await undo(id, ...selection, "--include-doubtful")).toEqual({ status: 0, insert: 1 });
 });

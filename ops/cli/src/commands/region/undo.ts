@@ -121,6 +121,11 @@ function reportResult(region: string, flags: UndoFlags, result: Awaited<ReturnTy
     const end = `${counted(changes, "row")} ${wasApplied ? "written" : "to write"}\n`;
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
+  const hasDoubts = result.counts.some(({ outcome }) => outcome === "doubtful");
+  if (hasDoubts)
+    note(
+      "The region no longer knows whether the doubtful rows were deleted before or after --until. Check them, and add --include-doubtful to bring them back.",
+    );
   // Even an applied undo may have left some rows unwritten, which fails the command.
   if (wasApplied) return failIfUnwritten(result);
   if (changes > 0) {
@@ -130,7 +135,7 @@ function reportResult(region: string, flags: UndoFlags, result: Awaited<ReturnTy
   }
   // A checkpoint that is older than --to cannot bring back rows that were written in between. If --to is not a
   // time, it parses as NaN, and nothing is printed.
-  if (Date.parse(to) > Date.parse(takenAt))
+  if (!hasDoubts && Date.parse(to) > Date.parse(takenAt))
     note(
       `There is nothing to undo. The checkpoint lacks rows that were written between ${takenAt} and ${to}, so write those again yourself. An app's history shows its former machines and their addresses.`,
     );

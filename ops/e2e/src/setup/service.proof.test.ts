@@ -72,6 +72,10 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     const input = `trap '${ASK}/v1/workers/iad-1 >/srv/at-stop-$1; exit' TERM
       touch /srv/at-stop-$1; while :; do sleep 0.1; done`;
     await host.run("cat >/srv/witness", { input });
+    // The host lacks the PAM module that would set this variable.
+    await host.run("mkdir /run/systemd/system/user@0.service.d && cat >$_/dir.conf && systemctl daemon-reload", {
+      input: "[Service]\nEnvironment=XDG_RUNTIME_DIR=/run/user/0\n",
+    });
     // Like Podman's scopes, this one has no default dependencies.
     await host.run(`systemctl start user@0
       XDG_RUNTIME_DIR=/run/user/0 systemd-run --user sh /srv/witness user

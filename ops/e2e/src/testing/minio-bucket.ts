@@ -57,7 +57,7 @@ export class MinioBucket {
 
   /** Runs the manual's commands for MinIO, with these names in place of its examples. */
   async grant(user: string, prefix: string, role: StoreRole = "full"): Promise<void> {
-    const name = `backups-${prefix}-${role}`;
+    const name = `backups-${prefix.replaceAll("/", "-")}-${role}`;
     const file = join(this.server.dir, `${name}.json`);
     writeFileSync(file, await outputOf(runPatina(["checkpoint", "policy", this.url(prefix), "--role", role])));
     const values: Record<string, string> = { "my-bucket-patina": name, "policy.json": file, patina: user };

@@ -144,19 +144,25 @@ function reportProblems(options: WorkerViewOptions, source: WorkerSource, appSta
 }
 
 const LEARN_REGIONS_EVERY_SECONDS = 5;
+/** A worker without lookups at the routers connects this often, to hear of new regions. */
+const RELEARN_REGIONS_AFTER_MS = 60_000;
 
 /**
  * A worker normally learns the fleet's regions with its first lookup at a router. With local apps, it needs them before
- * an outage of the routers, or it could not tell whether the name in `near=` is a region, and would answer `unknown`.
+ * an outage of the routers, or it could not tell whether the name in `near=` is a region.
  */
 function learnRegionsEarly({ daemon, routers }: WorkerViewOptions, source: WorkerSource, file: FollowedFile): void {
-  let hasLearned = false;
+  let dueAtMs = -Infinity;
+  let saved: WorkerSource["regions"] | undefined;
   const askIfNeeded = (): void => {
     const hasLocalApps = (daemon.database.orders.localApps?.patterns.length ?? 0) > 0;
-    if (hasLearned || !hasLocalApps || routers.urlsInOrderFor(daemon.nodeId).length === 0) return;
+    if (daemon.now().monotonicMs < dueAtMs || !hasLocalApps || routers.urlsInOrderFor(daemon.nodeId).length === 0)
+      return;
     source.link.fetchOrPing(undefined, ({ api }) => {
-      hasLearned = api !== undefined && source.hasMetRouter;
-      if (hasLearned) file.saveRegions();
+      if (api === undefined || !source.hasMetRouter) return;
+      dueAtMs = daemon.now().monotonicMs + RELEARN_REGIONS_AFTER_MS;
+      if (saved !== source.regions) file.saveRegions();
+      saved = source.regions;
     });
   };
   onLocalAppsChanged(daemon, askIfNeeded);

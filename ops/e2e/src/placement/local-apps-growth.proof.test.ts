@@ -3,10 +3,12 @@
  * and `web` is not. The observed regions run no healthy `db`, so any endpoint that they get for it is the wrong one.
  */
 import { globSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
+import { Database } from "@patina/sqlite";
 import { buildRelease, Fleet, type Host, LAST_RELEASE, needsRelease, outputOf, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { portOn, sampleDuring, untilAll, wrongIn } from "../testing/failover-lists.ts";
 import { overApi, UNKNOWN } from "../testing/local-lookups.ts";
 
@@ -35,6 +37,28 @@ async function untilHeard(router: Host, hosts: readonly Host[]): Promise<void> {
   };
   await until("the regions have sent heartbeats", hasHeardAll, SOON.timeout);
 }
+
+test("a worker without lookups at the routers learns of a new region before they fail", async () => {
+  const fleet = await Fleet.start({ hosts: { global: 1, iad: 1 }, machines: 0 });
+  onTestFinished(async () => fleet.stop());
+  const iad = fleet.host("iad-1");
+  const readSavedRegions = (): unknown => {
+    const db = new Database(join(iad.nodeDir, "followed.db"), { readonly: true });
+    try {
+      return db.prepare("SELECT regions FROM link").pluck().get();
+    } finally {
+      db.close();
+    }
+  };
+  await put(iad, "db");
+  await add(iad, "db");
+  await expect.poll(readSavedRegions, SOON).toContain("iad");
+  await fleet.addRegion("fra");
+  await fleet.add("fra");
+  await expect.poll(readSavedRegions, { timeout: 2 * SOON.timeout }).toContain("fra");
+  await fleet.host("global-1").stop();
+  await untilAll([overApi(iad, "db/endpoints?near=fra")], UNKNOWN);
+});
 
 describe("a standalone fleet that grows to three regions", () => {
   let fleet: Fleet;

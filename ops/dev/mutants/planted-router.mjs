@@ -36,7 +36,7 @@ export const PLANTED_ROUTER = [
   {
     name: "an app fails open to an address that another worker has taken over",
     file: "packages/endpoints/src/address-use.ts",
-    from: "successor: workerAt.get(gossip)",
+    from: "successor: last === worker ? undefined : last",
     to: "successor: undefined",
     test: "regional/src/machines/reused-addresses.test.ts",
   },

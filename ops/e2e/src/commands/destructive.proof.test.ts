@@ -122,6 +122,7 @@ const CASES: readonly Case[] = [
   },
   { command: "checkpoint prune", given: () => IAD, plan: /policy standard/, event: ["iad", "prune"] },
   { command: "checkpoint rotate-key", given: olderKey, plan: /delete the keys/, event: ["global", "rotate-key"] },
+  { command: "apps local add", given: () => ["db"], plan: /declare db local/, event: ["iad", "local-apps"] },
   { command: "apps withdraw", given: () => IAD, plan: /remove 0 apps/, event: ["iad", "withdraw"] },
   { command: "move", given: () => ["--settle", "--abandon"], plan: /abandon machines/, event: ["global", "abandon"] },
   restoring("region rollback", "syd", "rollback", "--to", "latest"),

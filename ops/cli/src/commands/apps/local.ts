@@ -10,7 +10,7 @@ import { shortList } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../../colours.ts";
-import { askOnTerminal, type DestructiveFlags } from "../../operations/destructive.ts";
+import { askOnTerminal, confirmUnlessDryRun, type DestructiveFlags } from "../../operations/destructive.ts";
 import { withAuditLogging } from "../../operations/operation.ts";
 import { type CommonOptions, loadFleet, loadFleetForReading, withCommon } from "../../options/options.ts";
 import { note, print, printJson, renderTable } from "../../output.ts";
@@ -56,9 +56,11 @@ async function add(typed: readonly string[], options: CommonOptions & Destructiv
   else
     warn(`the apps of ${shortList(unchecked)} could not be listed, so clients may lose apps that are not named here`);
   for (const cutoff of cutoffs) warn(cutoffText(cutoff));
-  if (options.dryRun === true) {
+  const plan = [`declare ${added.patterns.join(", ")} local in ${shortList(clusters.map(({ cluster }) => cluster))}`];
+  // The question below replaces the countdown.
+  if (!(await confirmUnlessDryRun({ ...options, yes: true }, plan))) {
     if (options.output === "json")
-      printJson({ dry_run: true, patterns: added.patterns, cut_off: cutoffs, unchecked }, 2);
+      printJson({ dry_run: true, plan, patterns: added.patterns, cut_off: cutoffs, unchecked }, 2);
     return note("Nothing was changed.");
   }
   if (cutoffs.length > 0 && options.yes !== true) await askOnTerminal("Declare these apps local anyway?");

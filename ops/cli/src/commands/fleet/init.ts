@@ -263,7 +263,7 @@ function noteReplacedChoices(before: FleetPlan, after: FleetPlan): void {
     note(`--dns-allow no longer has ${dropped.join(", ")}. To keep those callers, give them all in one list.`);
   if (after.machines.length > 0 && composeNamesOf(before) !== composeNamesOf(after))
     note(
-      "Renewing a host will rename its Compose apps that lack the label patina.app. Update their clients, and first declare the new names of local apps with `patina apps local add`.",
+      "Renewing a host will rename its Compose apps that lack the label patina.app. Update their clients, and first declare the new names of local apps with `patina apps local add NAME`.",
     );
 }
 

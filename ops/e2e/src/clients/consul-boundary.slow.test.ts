@@ -293,8 +293,11 @@ const AGENT_TRIALS: Trials = {
     await expectText("agent/checks", "repairs");
   },
   note: async () => {
-    await put("check/pass/service:local?note=splendid");
-    await expectText("agent/checks", "splendid");
+    await put("check/fail/service:local?note=dreadful");
+    await expect
+      .poll(async () => JSON.stringify(await worker.client.request("/v1/explain/local")))
+      .toContain("dreadful");
+    expect((await ask("agent/checks")).text).not.toContain("dreadful");
   },
   format: async () => expect((await ask("agent/health/service/id/db-1?format=text")).text).toBe("passing"),
 };

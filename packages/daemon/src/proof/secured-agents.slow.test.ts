@@ -335,7 +335,8 @@ describe("refuses and counts, without any other effect:", () => {
 
 test("an agent that cannot remember its peers stops in order, and leaves the cluster", async () => {
   const [alice, bob] = await startThree();
-  mkdirSync(join(dir, "2", "peers.json.new")); // The file can no longer be written.
+  // This directory keeps the file from being written. A save in the background may still have its name.
+  await eventually(() => mkdirSync(join(dir, "2", "peers.json.new")));
   await stop(bob);
   await eventually(() => {
     const left = alice.driver.members().filter(({ state }) => state === "left");

@@ -65,7 +65,7 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   writeIfChanged(writePublic, join(paths.routers, "global.crt"), routers);
   writeIfChanged(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
   if (storeKey !== undefined) writeIfChanged(writeSecret, join(dir, storeKeyFile), storeKey);
-  if (dnsCallers !== undefined) writeIfChanged(writePublic, dnsCallersPathOf(paths), dnsCallers);
+  if (dnsCallers !== undefined) writeIfChanged(writeSecret, dnsCallersPathOf(paths), dnsCallers);
   // The keyring comes last. During a rotation, a host that reports the new gossip key counts as having all new files.
   writeIfChanged(writeSecret, paths.keyring, keyring);
 }

@@ -91,7 +91,7 @@ export async function joinBundleFor(
   // A host without `--dns` gets the file too, because its local settings can turn the DNS on.
   const dnsCallers = dnsCallersText(fleetPlan);
   if (dnsCallers !== undefined)
-    files.push({ path: `tls/${cluster}/${DNS_CALLERS_FILE}`, text: dnsCallers, secret: false });
+    files.push({ path: `tls/${cluster}/${DNS_CALLERS_FILE}`, text: dnsCallers, secret: true });
   // Install the gossip keyring after the signer's files. Otherwise, a signer could hand out the new keyring with old
   // files, and `patina fleet rotate` would take that keyring as proof that the receiving host is up to date.
   if (isSigner) files.push(...(await signerFiles(fleet, { ...plan, checkpoint_key: backupKeyFile?.text }, host)));

@@ -54,7 +54,7 @@ export const BOUNDARY = {
     ),
     enable: carried(),
     reason: carried(),
-    note: carried("it is the check's output, which only `patina apps explain` and the dashboard show"),
+    note: carried("it is the check's output, which only `patina apps explain APP` and the dashboard show"),
     format: carried(),
     filter: refused("filter the list yourself, or ask the catalog"),
     hash: refused("wait for changes at `/v1/health/service/NAME`"),

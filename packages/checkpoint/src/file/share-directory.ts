@@ -10,13 +10,14 @@ import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { BY_CLUSTER } from "../layout/by-cluster.ts";
 import { isErrno } from "../restoring/durable-file.ts";
 import { MODES } from "./access.ts";
 import { LOST_AND_FOUND, TMP } from "./file-object-store.ts";
 import { DESCRIPTORS, UNCHANGED_ID, withFolderName } from "./folder.ts";
 
 /** Everything that Patina creates at the top of a store. */
-const TOP_FOLDERS = [TMP, "doctor", "moves", "sealing", "v1"];
+const TOP_FOLDERS = [TMP, BY_CLUSTER, "doctor", "moves", "sealing", "v1"];
 const OPEN_ENTRY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | constants.O_NOCTTY;
 const MODE_BITS = 0o7777;
 /** The most unexpected entries that an error message lists. */

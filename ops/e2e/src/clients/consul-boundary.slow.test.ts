@@ -293,6 +293,10 @@ const AGENT_TRIALS: Trials = {
     await expectText("agent/checks", "repairs");
   },
   note: async () => {
+    // An explanation has only the first failure, so the trial begins with a passing service.
+    await put("service/maintenance/local?enable=false");
+    await put("check/pass/service:local");
+    await expect.poll(async () => ids("health/service/local?passing", at.worker)).toHaveLength(1);
     await put("check/fail/service:local?note=dreadful");
     await expect
       .poll(async () => JSON.stringify(await worker.client.request("/v1/explain/local")))
